@@ -36,6 +36,8 @@ function reportOf(counters: ShapeCounters, table: TableDef, msPerWork: number): 
     rowsReturned,
     latency: latency.entries(),
     tenants: [...tenants].map(([tenant, own]) => [tenant, own * msPerWork]),
-    suggestedIndex: explainPlan(table, usable, shape.filter, shape.order).suggestedIndex ?? null,
+    suggestedIndex: counters.runsIntoList
+      ? null
+      : (explainPlan(table, usable, shape.filter, shape.order).suggestedIndex ?? null),
   };
 }

@@ -19,6 +19,11 @@ export function workSinkOf({ jobs, sampling }: NodeState): WorkSink {
       addWork(cell, kindOf(op), work);
       if (isForAnyCopy(op)) addAnyCopy(cell, 0, work);
     },
+    ranIntoList({ job: id, part, index }) {
+      const job = jobs.get(id);
+      const op = job?.parts[part]?.ops[index];
+      if (op !== undefined) job?.recorders[part]?.ranIntoList(op);
+    },
     applied(fragment, work, isPrimary) {
       if (isPrimary) sampling?.counter.applied(fragment, work);
       else sampling?.followed(work);

@@ -1,6 +1,6 @@
 // Adds up the query statistics of all nodes.
 
-import { createIndexCommand } from "../../src/indexes/explain.js";
+import { createIndexCommand, indexNameOf, type SuggestedIndex } from "../../src/indexes/explain.js";
 import type { Effects } from "../../src/kernel/effect.js";
 import { LatencyHistogram } from "../../src/load/latency-histogram.js";
 import { tenantName } from "../../src/load/tenant-group.js";
@@ -32,14 +32,35 @@ export function listQueries(
       const key = `${report.table} ${report.shape}`;
       byShape.set(key, [report, ...(byShape.get(key) ?? [])]);
     }
-    const lines = [...byShape.values()].map(lineOf).sort((a, b) => b.totalMs - a.totalMs);
+    const commands = new Map<string, string>();
+    const proposed = new Map<string, readonly string[]>();
+    // All printed commands can be run, so each index gets a name of its own.
+    const commandFor = (name: string, index: SuggestedIndex): string => {
+      const key = JSON.stringify([name, index]);
+      const known = commands.get(key);
+      if (known !== undefined) return known;
+      const existing = locations.table(name)?.def.indexes?.map((one) => one.name) ?? [];
+      const taken = [...existing, ...(proposed.get(name) ?? [])];
+      const command = createIndexCommand(name, index, taken);
+      proposed.set(name, [...(proposed.get(name) ?? []), indexNameOf(index, taken)]);
+      commands.set(key, command);
+      return command;
+    };
+    const lines = [...byShape.values()]
+      .map((reports) => lineOf(reports, commandFor))
+      .sort((a, b) => b.totalMs - a.totalMs);
     const queries = linesThatFit(lines.slice(0, maxReportedShapes), (line) => line);
     return tracker.reply(pending, { queries, unresponsiveNodes });
   });
 }
 
-function lineOf(reports: readonly [ShapeReport, ...ShapeReport[]]) {
-  const [{ table, shape, suggestedIndex }] = reports;
+function lineOf(
+  reports: readonly [ShapeReport, ...ShapeReport[]],
+  commandFor: (table: string, index: SuggestedIndex) => string,
+) {
+  const [{ table, shape }] = reports;
+  // One node may have seen that the filter runs into a list.
+  const suggestedIndex = reports.some((one) => one.suggestedIndex === null) ? null : reports[0].suggestedIndex;
   const total = (field: "totalMs" | "rowsExamined" | "rowsReturned"): number =>
     reports.reduce((sum, report) => sum + report[field], 0);
   const [totalMs, rowsExamined, rowsReturned] = [total("totalMs"), total("rowsExamined"), total("rowsReturned")];
@@ -49,7 +70,7 @@ function lineOf(reports: readonly [ShapeReport, ...ShapeReport[]]) {
   return {
     ...{ table, shape, totalMs, calls: latency.total, p99Ms: latency.quantile(0.99), rowsExamined, rowsReturned },
     ...largestTenant(reports, totalMs),
-    ...(isWasteful && { suggestedIndex, createIndexCommand: createIndexCommand(table, suggestedIndex) }),
+    ...(isWasteful && { suggestedIndex, createIndexCommand: commandFor(table, suggestedIndex) }),
   };
 }
 

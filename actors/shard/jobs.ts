@@ -149,6 +149,9 @@ export interface SliceJob extends ReadJob {
   budget: Budget;
   /** The read waits for the end of its table's pause. */
   isPaused: boolean;
+  /** Rejected rows that are still to be checked for a list on the filter's paths. */
+  rowsToSample: number;
+  runsIntoList: boolean;
   /** Batches of rows read so far. */
   slices: number;
   /** Index entries read in the order of a field. */
@@ -224,5 +227,6 @@ export interface Done {
 export interface WorkSink {
   /** Called for each batch of rows, so that long and failed scans count too. */
   examined(slot: Slot, work: number, rows: number): void;
+  ranIntoList?(slot: Slot): void;
   applied(fragment: FragmentId, work: number, isPrimary: boolean): void;
 }

@@ -4,10 +4,12 @@ import { limits } from "../../src/config/limits.js";
 import { positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
 import { isLiveRow } from "../../src/fragment/lock-entry.js";
 import { type ReadPlan, spanOf } from "../../src/fragment/store.js";
+import { runsIntoList } from "../../src/indexes/explain.js";
 import { afterBytes, type Bytes, compareBytes } from "../../src/kernel/bytes.js";
 import { examineWork } from "../../src/load/work.js";
 import type { OpResult, ScanResult } from "../../src/query/exec.js";
 import { matches } from "../../src/query/filter.js";
+import type { Document } from "../../src/query/query.js";
 import type { Position, PositionRange } from "../../src/table/table.js";
 import { indexedPlan, indexedRows, weighIndex } from "./indexed-read.js";
 import type { SliceJob } from "./jobs.js";
@@ -22,8 +24,14 @@ export type Verdict = "skipped" | "matched" | "last";
 /** Whether a scan, ordered or not, may return this stored row. */
 export function matchRow(job: SliceJob, position: Position, document: Bytes, timeMs: number): boolean {
   if (!isLiveRow(document, timeMs) || job.isOwn?.(position) === false) return false;
-  const { op, extract, budget } = job;
-  return op.filter === undefined || matches(op.filter, extract.from(document, 0, budget), budget);
+  return job.op.filter === undefined || passesFilter(job, job.extract.from(document, 0, job.budget));
+}
+
+export function passesFilter(job: SliceJob, document: Document): boolean {
+  const { filter } = job.op;
+  if (filter === undefined || matches(filter, document, job.budget)) return true;
+  if (job.rowsToSample-- > 0) job.runsIntoList ||= runsIntoList(filter, document);
+  return false;
 }
 
 /** The reads of `readSlice`. */

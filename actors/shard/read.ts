@@ -216,6 +216,8 @@ function startSlices(state: ShardState, job: ReadJob, op: SliceJob["op"], contex
     slices: 0,
     budget: new Budget(),
     isPaused: false,
+    rowsToSample: 8,
+    runsIntoList: false,
     isLoading: false,
     entriesSeen: 0,
     indexesUsed: new Set(),
@@ -279,6 +281,7 @@ function runSlice(state: ShardState, id: number, context: Context, isLoaded = fa
   job.budget = new Budget();
   const outcome = readPart(state, job, part);
   if (job.budget.shouldYield) pacer.charge(name, job.budget.steps, context.nowMs);
+  if (job.runsIntoList && job.slices === 0) state.wiring.shared.work?.ranIntoList?.(job.slot);
   if (outcome !== "blocked") job.slices++;
   const progress = outcome === "more" ? (progressReport(job, context.nowMs) ?? outcome) : outcome;
   if (job.indexed !== undefined) job.indexed.planned = undefined;

@@ -10,7 +10,6 @@ import { type Fault, fault } from "../../src/kernel/fault.js";
 import { examineWork } from "../../src/load/work.js";
 import { addRow, encodeGroups, type Groups } from "../../src/query/aggregate.js";
 import { type OpResult, type ScanOp, scanRowBytes } from "../../src/query/exec.js";
-import { matches } from "../../src/query/filter.js";
 import { usesKey } from "../../src/query/grouping.js";
 import { createProjection } from "../../src/query/projection.js";
 import { keyOfPosition } from "../../src/table/key.js";
@@ -18,7 +17,7 @@ import type { Position, PositionRange } from "../../src/table/table.js";
 import { indexedRows, weighIndex } from "./indexed-read.js";
 import type { SliceJob } from "./jobs.js";
 import { orderedPlan, orderedSlice } from "./ordered-read.js";
-import { advancePast, examinedBy, matchRow, type Progress, readSlice, slicePlan } from "./range-read.js";
+import { advancePast, examinedBy, matchRow, type Progress, passesFilter, readSlice, slicePlan } from "./range-read.js";
 import { expiryTimeOf } from "./read-confirmation.js";
 import type { ShardState } from "./state.js";
 
@@ -90,7 +89,7 @@ function aggregateSlice(state: ShardState, job: SliceJob, part: PositionRange): 
     if (job.isOwn?.(position) === false) return;
     job.rowsSeen++;
     const document = job.extract.from(bytes, start, budget);
-    if (op.filter !== undefined && !matches(op.filter, document, budget)) return;
+    if (!passesFilter(job, document)) return;
     slice.fitting++;
     const decoded = needsKey ? keyOfPosition(state.config.table, position) : undefined;
     const added = decoded?.ok === false ? decoded : addRow(groups, document, decoded?.value, budget);

@@ -37,6 +37,7 @@ export const optionRules = {
   scan: { names: scan, guards: scope },
   scanOutsideTransaction: { names: [...scan, "partial"], guards: scope },
   iteration: { names: [...scan, "partial", ...long], guards: scope },
+  count: { names: [...range, ...read, ...long], guards: scope },
   aggregate: { names: [...range, ...read, "aggregates", "groupBy", ...long], guards: scope },
   watch: { names: ["cursor", "filter", "unmatched", "waitMs", "signal", "limit", "deadlineMs"], guards: [] },
   transact: { names: ["requestId", "deadlineMs"], guards: [] },

@@ -83,3 +83,13 @@ export async function completeCheck(
     from = cursor;
   }
 }
+
+/** Warns if `createTable` has accepted an existing table with another schema. Returns the reply. */
+export function noteKeptSchema(reply: Fields): Fields {
+  if (reply.schemaDiffers === true)
+    process.emitWarning(`table ${reply.table} keeps its schema, which is not the one given; alterTable changes it`, {
+      type: "ForeshardWarning",
+      code: "FORESHARD_SCHEMA_DIFFERS",
+    });
+  return reply;
+}

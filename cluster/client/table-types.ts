@@ -78,6 +78,8 @@ export type FieldChange =
   | { readonly set: unknown }
   | { readonly setIfAbsent: unknown }
   | { readonly unset: true }
+  /** Moves the value to this path, replacing what is there. Does nothing if the field is missing. */
+  | { readonly rename: string }
   /** Keeps the smaller (`least`) or larger (`greatest`) of this value and the current one. */
   | { readonly least: unknown }
   | { readonly greatest: unknown }

@@ -8,22 +8,20 @@ import type { GroupOf } from "./aggregate-types.js";
 import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.js";
 import { defaultDeadlineOf } from "./default-deadline.js";
 import { deleteRange } from "./delete-range.js";
+import { noteEmptyResult } from "./list-sample.js";
 import { noteOperators } from "./operators.js";
 import { checkChange, checkOptions, checkSteps, optionRules, pageLimit } from "./options.js";
 import { completeAggregate, forIteration, requestPage } from "./partial-pages.js";
 import { type CheckSchemaOptions, checkSchema, type RowCheck } from "./row-checks.js";
 import { snapshot } from "./snapshot.js";
-import { Steps, untilAborted } from "./steps.js";
+import { Steps } from "./steps.js";
 import type {
   AggregateOptions,
   AggregateResult,
   AggregateSpec,
   BatchStep,
-  Change,
-  ChangeBatch,
   Changes,
   DeleteRangeOptions,
-  Filter,
   GetOptions,
   GroupSpec,
   Key,
@@ -41,6 +39,7 @@ import type {
 import { conflictTuning } from "./tuning.js";
 import { type UpdateFirstOptions, updateFirst } from "./update-first.js";
 import { type UpdateRangeOptions, type UpdateRangeResult, updateRange } from "./update-range.js";
+import { Watch } from "./watch.js";
 
 /**
  * A handle for one table. Invalid requests throw `BAD_KEY`, `BAD_DOCUMENT`, `UNKNOWN_TABLE` and similar codes; any call
@@ -238,8 +237,12 @@ export class Table<Doc extends object = Fields> {
     }
   }
 
-  private readPage(options: PageOptions): Promise<Fields> {
-    return requestPage((body) => this.ask("scan", body), scanRequest("page", options));
+  private async readPage(options: PageOptions): Promise<Fields> {
+    const request = scanRequest("page", options);
+    const page = await requestPage((body) => this.ask("scan", body), request);
+    if (page.cursor === null && request.cursor == null && Array.isArray(page.rows) && page.rows.length === 0)
+      noteEmptyResult(this.call, this.subjectOf("scan"), request);
+    return page;
   }
 
   /**
@@ -262,6 +265,14 @@ export class Table<Doc extends object = Fields> {
   /** Reads all rows in steps, and reports those that violate the schema. Throws `NOT_POSSIBLE` if there is none. */
   checkSchema(options: CheckSchemaOptions = {}): Promise<RowCheck> {
     return checkSchema(this.call, this.name, options);
+  }
+
+  /** Counts the rows of a range that match the filter, as `aggregate` does. Without options, counts all rows. */
+  async count(options: Omit<AggregateOptions, "aggregates" | "groupBy"> = {}): Promise<number> {
+    const range = checkOptions("count", options, optionRules.count);
+    const [total] = (await this.aggregate({ ...range, aggregates: [{ fn: "count" }] })).groups;
+    if (!total?.count) noteEmptyResult(this.call, this.subjectOf("scan"), range);
+    return total?.count ?? 0;
   }
 
   /**
@@ -339,48 +350,4 @@ function rowIn<Doc>({ row }: Fields): Row<Doc> | null {
   return row as Row<Doc> | null;
 }
 
-/** An open change feed. Each change is delivered once; after an error, resume from `cursor`. */
-export class Watch<Doc> implements AsyncIterable<Change<Doc>> {
-  private mark: string | undefined;
-
-  constructor(
-    private readonly poll: (body: object) => Promise<Fields>,
-    private readonly options: WatchOptions,
-  ) {
-    this.mark = options.cursor;
-  }
-
-  /** The position after the last fully consumed batch. Before that, the `cursor` option or undefined. */
-  get cursor(): string | undefined {
-    return this.mark;
-  }
-
-  /** Yields changes until `signal` is aborted. */
-  async *[Symbol.asyncIterator](): AsyncGenerator<Change<Doc>, void, undefined> {
-    for await (const { changes } of this.batches()) yield* changes;
-  }
-
-  /** Yields changes in batches, each with the cursor after it. Batches may be empty. */
-  async *batches(): AsyncGenerator<ChangeBatch<Doc>, void, undefined> {
-    const { filter, unmatched, waitMs, signal } = this.options;
-    while (signal?.aborted !== true) {
-      const answer = await this.next({ cursor: this.mark, filter, unmatched, waitMs });
-      if (answer === undefined) return;
-      const cursor = String(answer.cursor);
-      yield { changes: answer.changes as Change<Doc>[], cursor, ...(answer.more === true ? { more: true } : {}) };
-      this.mark = cursor;
-    }
-  }
-
-  /** The first poll has no cursor and returns at once: from its answer on, no change is missed. */
-  private async next(body: {
-    cursor: string | undefined;
-    filter: Filter | undefined;
-    unmatched: boolean | undefined;
-    waitMs: number | undefined;
-  }): Promise<Fields | undefined> {
-    const { signal } = this.options;
-    const asked = this.poll(body.cursor === undefined ? { ...body, waitMs: 0 } : body);
-    return untilAborted(asked, signal).catch((error: unknown) => (signal?.aborted ? undefined : Promise.reject(error)));
-  }
-}
+export { Watch };

@@ -102,7 +102,18 @@ type ElementChanges<One> =
   | ([Inner<One>] extends [never] ? never : ChangesOf<Inner<One>>)
   | { readonly $: FieldChangeOf<One> | { readonly unset: true } };
 
-export type ChangesOf<Doc> = { readonly [Path in PathOf<Doc>]?: FieldChangeOf<ValueAt<Doc, Path>> };
+/** Only an optional field can be renamed, and only to a field that accepts its value. */
+type RenameOf<Doc, Value> = undefined extends Value
+  ? {
+      readonly rename: {
+        [To in PathOf<Doc>]: Exclude<Value, undefined> extends ValueAt<Doc, To> ? To : never;
+      }[PathOf<Doc>];
+    }
+  : never;
+
+export type ChangesOf<Doc> = {
+  readonly [Path in PathOf<Doc>]?: FieldChangeOf<ValueAt<Doc, Path>> | RenameOf<Doc, ValueAt<Doc, Path>>;
+};
 
 /** A document projected to some of its fields. */
 export type PartOf<Doc> = {
@@ -192,6 +203,7 @@ export interface TypedTable<Doc extends object, K extends Key> {
       ({ readonly patch: PatchOf<Doc> } | { readonly change: ChangesOf<Doc> }),
   ): Promise<UpdateRangeResult>;
   checkSchema(options?: CheckSchemaOptions): Promise<RowCheck>;
+  count(options?: Range<Omit<AggregateOptions, "aggregates" | "groupBy">, Doc, K>): Promise<number>;
   aggregate<const Spec extends AggregateSpecOf<Doc>, const Term extends GroupTermOf<Doc> = never>(
     options: Range<Omit<AggregateOptions, "aggregates" | "groupBy">, Doc, K> & {
       readonly aggregates: readonly Spec[];

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { CreateIndexOptions, IndexInfo } from "../../cluster/client/index.js";
+import { parsePath, pathText } from "../../src/query/path.js";
 import { listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
 import { interruptible } from "./long-operation.js";
@@ -28,7 +29,7 @@ export function addIndexCommands(program: Command): void {
     .option("--case-insensitive", "treat strings that differ only in case as equal")
     .action(
       acting((table: string, name: string, fields: string, options: CreateOptions) =>
-        create({ table, name, fields: listArgument(fields) }, options),
+        create({ table, name, fields: listArgument(fields).map(plainest) }, options),
       ),
     );
   withCommon(index.command("list").argument("<table>"))
@@ -37,6 +38,12 @@ export function addIndexCommands(program: Command): void {
   withCommon(index.command("drop").argument("<table>").argument("<name>"))
     .description("drop an index; the rows stay")
     .action(acting(drop));
+}
+
+/** Older clusters know no quoted names, and most names need quotes only on the command line. */
+function plainest(field: string): string {
+  const parsed = parsePath(field);
+  return "path" in parsed ? pathText(parsed.path) : field;
 }
 
 async function create(index: CreateIndexOptions, options: CreateOptions): Promise<void> {

@@ -83,6 +83,9 @@ export function addRowCommands(program: Command): void {
     .option("--fields <paths>", "only these fields, comma-separated")
     .option("--explain", "show the plan instead of the rows; with --order-by, also the rows that one page examines")
     .action(acting(scan));
+  ranging(withCommon(program.command("count").argument("<table>")))
+    .description("count the rows that match; without --deadline, takes as long as it needs")
+    .action(acting(count));
   ranging(
     withCommon(
       program
@@ -282,6 +285,19 @@ async function show(
     clear();
   }
   return { rows, more: false };
+}
+
+async function count(table: string, flags: RangeFlags): Promise<void> {
+  const options = rangeOptions(flags);
+  const { onProgress, clear } = countRows(flags.json !== true, "rows read");
+  const rows = await withClient(flags, async (client) => {
+    await warnOfLists(client, table, options);
+    return client
+      .table(table)
+      .count({ ...options, onProgress })
+      .finally(clear);
+  });
+  await (flags.json === true ? writeJson({ count: rows }) : write(`${rows}\n`));
 }
 
 async function aggregate(table: string, words: readonly string[], flags: AggregateFlags): Promise<void> {

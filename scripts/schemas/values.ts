@@ -21,6 +21,7 @@ const operators: { readonly [Op in Operation["op"]]: Schema } = {
   set: closedObject({ set: value }),
   setIfAbsent: closedObject({ setIfAbsent: value }),
   unset: closedObject({ unset: yes }),
+  rename: closedObject({ rename: text }),
   add: closedObject({ add: number }, { min: number, max: number }),
   least: closedObject({ least: value }),
   greatest: closedObject({ greatest: value }),

@@ -2,8 +2,8 @@
 
 import { limits } from "../config/limits.js";
 import { fieldsOf } from "../query/extract.js";
-import { pathText } from "../query/path.js";
-import type { FieldPath, Filter, Order } from "../query/query.js";
+import { exactPathText, listOnPath, parsePath, pathText } from "../query/path.js";
+import type { Document, FieldPath, Filter, Order } from "../query/query.js";
 import type { IndexDef, TableDef } from "../table/table.js";
 import { fixedKey, type OrderPlan, planOrder } from "./order-plan.js";
 import { describeLookups, planLookups } from "./plan.js";
@@ -29,17 +29,53 @@ export function explainPlan(
   filter: Filter | undefined,
   order?: Order,
 ): ReadPlan {
+  const { suggestedIndex, ...plan } = planOf(table, ready, filter, order);
+  if (suggestedIndex === undefined || !wouldServe(table, suggestedIndex, filter, order)) return plan;
+  const taken = (table.indexes ?? []).map(({ name }) => name);
+  const why = plan.why + advice + createIndexCommand(table.name, suggestedIndex, taken);
+  return { ...plan, why, suggestedIndex };
+}
+
+const advice = "; to examine fewer rows, run: ";
+
+/** For a filter that must be corrected first. */
+export function withoutAdvice<Plan extends { readonly why: string; readonly suggestedIndex?: unknown }>(
+  plan: Plan,
+): Plan {
+  const { suggestedIndex, ...rest } = plan;
+  return suggestedIndex === undefined ? plan : ({ ...rest, why: plan.why.split(advice)[0] } as Plan);
+}
+
+/** Whether the index can be created, and would end the advice. */
+function wouldServe(table: IndexedTable, suggested: SuggestedIndex, filter?: Filter, order?: Order): boolean {
+  const { indexes = [] } = table;
+  const fields = suggested.fields.map(parsePath).flatMap((parsed) => ("path" in parsed ? [parsed.path] : []));
+  const isAlike = (other: IndexDef): boolean =>
+    other.unique === undefined &&
+    other.caseInsensitive === suggested.caseInsensitive &&
+    JSON.stringify(other.fields) === JSON.stringify(fields);
+  if (indexes.length >= limits.indexes || fields.length < suggested.fields.length || indexes.some(isAlike))
+    return false;
+  const all = [...declared(table), { ...suggested, id: 0, name: "", fields, entersLists: true as const }];
+  return planOf({ ...table, indexes: all }, all, filter, order).suggestedIndex === undefined;
+}
+
+/** Whether the filter treats a list of this row as a single value. No index helps then, because the row cannot match. */
+export function runsIntoList(filter: Filter, document: Document): boolean {
+  if ("all" in filter) return filter.all.some((part) => runsIntoList(part, document));
+  if (filter.op === "not" || filter.op === "tenant") return false;
+  const list = listOnPath(document, filter.field);
+  if (list === undefined) return false;
+  return list.length < filter.field.length || !["some", "every", "contains", "icontains", "exists"].includes(filter.op);
+}
+
+function planOf(table: IndexedTable, ready: readonly IndexDef[], filter?: Filter, order?: Order): ReadPlan {
   if (order !== undefined) return explainOrder(table, ready, filter, order);
   if (filter === undefined)
     return { indexes: [], why: "there is no filter: the rows are read in the order of their keys" };
   const plan = explainFilter(table, ready, filter);
   const suggestedIndex = planLookups(filter, declared(table)) === undefined ? suggestForFilter(filter) : undefined;
-  return suggestedIndex === undefined ? plan : withAdvice(table, plan, suggestedIndex);
-}
-
-function withAdvice({ name }: IndexedTable, { indexes, why }: ReadPlan, suggestedIndex: SuggestedIndex): ReadPlan {
-  const advice = `to examine fewer rows, run: ${createIndexCommand(name, suggestedIndex)}`;
-  return { indexes, why: `${why}; ${advice}`, suggestedIndex };
+  return suggestedIndex === undefined ? plan : { ...plan, suggestedIndex };
 }
 
 function explainFilter(table: IndexedTable, ready: readonly IndexDef[], filter: Filter): ReadPlan {
@@ -80,7 +116,7 @@ function explainOrder(
   const suggestedIndex = suggestForOrder(filter, order);
   if (plan !== undefined && plan.fixedFields + plan.levels.length >= suggestedIndex.fields.length)
     return { indexes, why };
-  return withAdvice(table, { indexes, why }, suggestedIndex);
+  return { indexes, why, suggestedIndex };
 }
 
 function explainWalk({ index, fixedFields, levels }: OrderPlan, order: Order): ReadPlan {
@@ -156,13 +192,34 @@ function ignoresCaseOf(filter: Filter | undefined, field: string): boolean {
   return conditionsIn(filter).some((condition) => ignoresCase(condition) && pathText(condition.path) === field);
 }
 
-/** A shell command. Field names are user text, so they are quoted if necessary. */
-export function createIndexCommand(table: string, { fields, caseInsensitive }: SuggestedIndex): string {
-  const name = `by-${fields.join("-").replace(/[^\w-]+/g, "-")}${caseInsensitive ? "-any-case" : ""}`;
-  const list = fields.join(",");
+/** A shell command that gives the index a name other than those `taken`. */
+export function createIndexCommand(table: string, index: SuggestedIndex, taken: readonly string[] = []): string {
+  const list = index.fields.map(fieldArgument).join(",");
   const quoted = /^[\p{L}\p{N}_.,-]+$/u.test(list) ? list : `'${list.replaceAll("'", "'\\''")}'`;
-  const words = [table, name.slice(0, limits.nameLength), quoted];
-  return `foreshard index create ${words.join(" ")}${caseInsensitive ? " --case-insensitive" : ""}`;
+  const words = [table, indexNameOf(index, taken), quoted];
+  return `foreshard index create ${words.join(" ")}${index.caseInsensitive ? " --case-insensitive" : ""}`;
+}
+
+export function indexNameOf({ fields, caseInsensitive }: SuggestedIndex, taken: readonly string[]): string {
+  const text = fields.join("-");
+  const whole = `by-${text.replace(/[^\w-]+/g, "-")}${caseInsensitive ? "-any-case" : ""}`;
+  const room = limits.nameLength - 10;
+  // Names in other scripts would all look alike.
+  const sum = [...text].reduce((all, one) => (all * 31 + (one.codePointAt(0) ?? 0)) % 36 ** 4, 0).toString(36);
+  const name =
+    whole.length > room || /\P{ASCII}/u.test(text) ? `${whole.slice(0, room).replace(/-+$/, "")}-${sum}` : whole;
+  for (let count = 1; ; count++) {
+    const numbered = count === 1 ? name : `${name}-${count}`;
+    if (!taken.includes(numbered)) return numbered;
+  }
+}
+
+/** The command splits at commas, trims spaces and takes a leading hyphen for an option. Terminals hide control codes. */
+function fieldArgument(field: string): string {
+  const parsed = parsePath(field);
+  if ("mistake" in parsed || !/^[-\s]|\s$|[,\p{Cc}\p{Cf}]/u.test(field)) return field;
+  const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return exactPathText(parsed.path).replace(/[,\p{Cc}\p{Cf}]/gu, (one) => one.split("").map(escaped).join(""));
 }
 
 function declared({ indexes = [] }: IndexedTable): readonly IndexDef[] {

@@ -22,6 +22,11 @@ export class QueryRecorder {
     if (op.op !== "changes") this.countersOf(op).addWork(this.tenant, work, rows);
   }
 
+  /** The filter has treated a list as a single value. */
+  ranIntoList(op: Op): void {
+    if (op.op !== "changes") this.countersOf(op).runsIntoList = true;
+  }
+
   finished(op: Op, result: OpResult, work: number, serviceMs: number): void {
     if (op.op === "changes") return;
     const counters = this.countersOf(op);

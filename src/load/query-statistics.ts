@@ -18,6 +18,7 @@ export class ShapeCounters {
   work = 0;
   rowsExamined = 0;
   rowsReturned = 0;
+  runsIntoList = false;
   /** Has one entry for each call. */
   readonly latency = new LatencyHistogram();
   /** Lower bounds on the work of the largest tenants (Misra and Gries, 1982). */

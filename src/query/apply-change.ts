@@ -38,6 +38,12 @@ function applyAll(root: Value, changes: readonly FieldChange[], at: FieldPath, r
   let changed = root;
   for (const { field, operation } of changes) {
     run.budget.charge(stepsPerOperator + field.length);
+    if (operation.op === "rename") {
+      const moved = rename(changed, field, operation.to, at, run);
+      if (!moved.ok) return moved;
+      changed = moved.value;
+      continue;
+    }
     const worked = applyOperator(valueAt(changed, field), operation, [...at, ...field], run);
     if (!worked.ok || field.length === 0) return worked;
     const next = place(changed, field, worked.value, run);
@@ -45,6 +51,14 @@ function applyAll(root: Value, changes: readonly FieldChange[], at: FieldPath, r
     changed = next;
   }
   return ok(changed);
+}
+
+/** A path into a list is refused, because a migration would otherwise succeed without an effect. */
+function rename(root: Value, from: FieldPath, to: FieldPath, at: FieldPath, run: Run): Result<Value> {
+  const value = valueAt(root, from);
+  if (value === undefined) return listOnPath(root, from) === undefined ? ok(root) : noParent(root, from, at);
+  const moved = place(place(root, from, undefined, run) ?? root, to, value, run);
+  return moved === undefined ? noParent(root, to, at) : ok(moved);
 }
 
 function noParent(root: Value, field: FieldPath, at: FieldPath): Result<never> {
@@ -60,7 +74,7 @@ function noParent(root: Value, field: FieldPath, at: FieldPath): Result<never> {
 /** Applies an operator to a field's value. A result of undefined removes the field. */
 function applyOperator(
   held: Value | undefined,
-  operation: Operation,
+  operation: Exclude<Operation, { op: "rename" }>,
   field: FieldPath,
   run: Run,
 ): Result<Value | undefined> {

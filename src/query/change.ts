@@ -1,13 +1,13 @@
 // Decodes the field operators that the primary applies to the current row: counters, lists and write-once fields.
 //   change   = { path: { operator: operand, … }, … }             one operator per path, with its options
-//   operator = set (a value) | setIfAbsent (a value) | unset (true)
+//   operator = set (a value) | setIfAbsent (a value) | unset (true) | rename (the path to move the value to)
 //            | add (a number; rejected if the sum is outside min and max)
 //            | least, greatest (a value: the smaller or larger of it and the current value)
 //            | append (a value or an array; distinct skips existing elements, last keeps only the last n)
 //            | remove (a value, or an array of several: every element that equals one of them)
 //            | each (a change of every element that matches `where`; the path `$` is the element itself)
 //            | removeWhere (the elements to remove; like `where`, this is what the filter operator `some` takes)
-// An absent field counts as 0 for `add` and as an empty array for `append`; the last three leave it absent.
+// An absent field counts as 0 for `add` and as an empty array for `append`; `rename` and the last three leave it absent.
 
 import { limits } from "../config/limits.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
@@ -17,10 +17,11 @@ import { elementPathText, parseElementPath, parsePath, pathText } from "./path.j
 import type { FieldChange, FieldPath, Operation, Value } from "./query.js";
 import { cleanValue, isFields } from "./value.js";
 
-const operators = [
+export const changeOperators = [
   "set",
   "setIfAbsent",
   "unset",
+  "rename",
   "add",
   "least",
   "greatest",
@@ -29,7 +30,7 @@ const operators = [
   "each",
   "removeWhere",
 ] as const;
-type Operator = (typeof operators)[number];
+type Operator = (typeof changeOperators)[number];
 /** The options that each operator accepts. */
 const operatorOptions: Partial<Record<Operator, readonly string[]>> = {
   add: ["min", "max"],
@@ -71,14 +72,25 @@ function decodeLevel(given: unknown, { place, depth, total }: Level): Result<rea
     if (!read.ok) return read;
     changes.push({ field: parsed.path, operation: read.value });
   }
-  if (new Set(changes.map(({ field }) => pathText(field))).size < changes.length)
-    return fail("BAD_REQUEST", `${place} names a field twice, with and without "$."`);
-  const overlap = overlapIn(changes);
+  if (changes.some(({ field, operation }) => operation.op === "rename" && field.length === 0))
+    return fail("BAD_REQUEST", `${place} cannot rename the element itself; name one of its fields`);
+  const paths = changes.flatMap(pathsOfChange);
+  if (new Set(paths.map(pathText)).size < paths.length)
+    return fail(
+      "BAD_REQUEST",
+      `${place} names a field twice, in two spellings or as the target of a rename; use one operator for each field`,
+    );
+  const overlap = overlapIn(paths);
   if (overlap === undefined) return ok(changes);
   return fail(
     "BAD_REQUEST",
     `${place} names both ${quoted(overlap || "$")} and a part of it; use only one of these paths`,
   );
+}
+
+/** The fields that a change writes, without those in the elements of a list. */
+export function pathsOfChange({ field, operation }: FieldChange): readonly FieldPath[] {
+  return operation.op === "rename" ? [field, operation.to] : [field];
 }
 
 /** Levels of a change, including the top one. */
@@ -90,13 +102,15 @@ function exampleAt(depth: number): string {
 
 /** The inverse of `decodeChange`. */
 export function encodeChange(changes: readonly FieldChange[], nameOf: (path: FieldPath) => string = pathText): unknown {
-  return Object.fromEntries(changes.map(({ field, operation }) => [nameOf(field), encodeOperation(operation)]));
+  return Object.fromEntries(changes.map(({ field, operation }) => [nameOf(field), encodeOperation(operation, nameOf)]));
 }
 
-function encodeOperation(operation: Operation): object {
+function encodeOperation(operation: Operation, nameOf: (path: FieldPath) => string): object {
   switch (operation.op) {
     case "unset":
       return { unset: true };
+    case "rename":
+      return { rename: nameOf(operation.to) };
     case "add": {
       const { by, min, max } = operation;
       return { add: by, ...(min === undefined ? {} : { min }), ...(max === undefined ? {} : { max }) };
@@ -121,21 +135,34 @@ function encodeOperation(operation: Operation): object {
 type Read = { readonly operation: Operation } | { readonly mistake: string };
 
 function decodeOperation(given: unknown, level: Level): Result<Operation> {
-  const named = isFields(given) ? operators.filter((operator) => Object.hasOwn(given, operator)) : [];
+  const named = isFields(given) ? changeOperators.filter((operator) => Object.hasOwn(given, operator)) : [];
   const [op] = named;
   if (!isFields(given) || op === undefined || named.length > 1)
-    return fail("BAD_REQUEST", `${level.place} must contain one of ${operators.join(", ")}, ${exampleAt(level.depth)}`);
+    return fail(
+      "BAD_REQUEST",
+      `${level.place} must contain one of ${changeOperators.join(", ")}, ${exampleAt(level.depth)}`,
+    );
   const allowed = operatorOptions[op] ?? [];
   const stray = Object.keys(given).find((name) => name !== op && !allowed.includes(name));
   if (stray !== undefined)
     return fail("BAD_REQUEST", `${level.place} has ${quoted(stray)}, which cannot be combined with ${op}`);
   if (op === "each") return decodeEach(given, level);
+  if (op === "rename") return decodeRename(given.rename, level);
   if (op === "removeWhere") {
     const where = decodeElementFilter(given.removeWhere, `${level.place}.removeWhere`);
     return where.ok ? ok({ op, where: where.value }) : where;
   }
   const read = op === "add" ? decodeAdd(given) : decodeValue(op, given);
   return "mistake" in read ? fail("BAD_REQUEST", `${level.place} ${read.mistake}`) : ok(read.operation);
+}
+
+function decodeRename(given: unknown, { place, depth }: Level): Result<Operation> {
+  if (typeof given !== "string" || (depth > 0 && given === "$"))
+    return fail("BAD_REQUEST", `${place}.rename must be the new path of the field, such as "address.city"`);
+  const parsed = depth === 0 ? parsePath(given) : parseElementPath(given);
+  return "path" in parsed
+    ? ok({ op: "rename", to: parsed.path })
+    : fail("BAD_REQUEST", `${place}.rename ${parsed.mistake}`);
 }
 
 function decodeEach(given: Readonly<Record<string, unknown>>, { place, depth, total }: Level): Result<Operation> {
@@ -163,7 +190,7 @@ function numberIn(given: unknown): number | undefined {
 }
 
 function decodeValue(
-  op: Exclude<Operator, "add" | "each" | "removeWhere">,
+  op: Exclude<Operator, "add" | "each" | "removeWhere" | "rename">,
   given: Readonly<Record<string, unknown>>,
 ): Read {
   if (op === "unset") return given.unset === true ? { operation: { op } } : { mistake: 'must be {"unset": true}' };
@@ -182,9 +209,9 @@ function decodeValue(
   return { operation: { op, values, distinct, last: last as number | undefined } };
 }
 
-function overlapIn(changes: readonly FieldChange[]): string | undefined {
-  const names = new Set(changes.map(({ field }) => pathText(field)));
-  for (const { field } of changes)
+function overlapIn(paths: readonly FieldPath[]): string | undefined {
+  const names = new Set(paths.map(pathText));
+  for (const field of paths)
     for (let length = 0; length < field.length; length++) {
       const above = pathText(field.slice(0, length));
       if (names.has(above)) return above;

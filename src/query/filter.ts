@@ -12,7 +12,7 @@ import { limits } from "../config/limits.js";
 import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
 import { quoted } from "../kernel/quoted.js";
 import type { Condition } from "./match.js";
-import { elementPathText, parseElementPath, parsePath, pathText } from "./path.js";
+import { elementPathText, exactPathText, parseElementPath, parsePath, pathText } from "./path.js";
 import type { FieldPath, Filter, Value } from "./query.js";
 import { cleanValue, isFields } from "./value.js";
 
@@ -43,7 +43,11 @@ function resultOf(walk: Walk, filter: Filter | undefined): Result<Filter> {
 
 /** The inverse of `decodeFilter`. The result stays within the same limits. */
 export function encodeFilter(filter: Filter): unknown {
-  return encodeWith(pathText, filter);
+  return encodeWith(fieldName, filter);
+}
+
+function fieldName(path: FieldPath): string {
+  return path[0]?.startsWith("$") ? exactPathText(path) : pathText(path);
 }
 
 /** The inverse of `decodeElementFilter`. */
@@ -164,8 +168,7 @@ function readJunction(
   return { op: name === "$and" ? "and" : "or", all };
 }
 
-const junctionHelp =
-  "there are $and, $or and $not, and $tenant at the top level of a range's filter; field names may not begin with $";
+const junctionHelp = `there are $and, $or and $not, and $tenant at the top level of a range's filter; a field whose name begins with $ is written ."$name"`;
 
 function readField(
   walk: Walk,

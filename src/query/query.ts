@@ -55,6 +55,7 @@ export type Operation =
       readonly distinct: boolean;
       readonly last: number | undefined;
     }
+  | { readonly op: "rename"; readonly to: FieldPath }
   | { readonly op: "remove"; readonly values: readonly Value[] }
   /** The paths in `changes` and `where` are relative to an element of the list. */
   | { readonly op: "each"; readonly changes: readonly FieldChange[]; readonly where: Filter | undefined }

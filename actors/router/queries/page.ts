@@ -1,7 +1,7 @@
 // What all pages of a scan have in common: their size limits, and the plan that `explain` adds.
 
 import { maxPageBytes } from "../../../src/fragment/message-sizes.js";
-import { explainPlan } from "../../../src/indexes/explain.js";
+import { explainPlan, withoutAdvice } from "../../../src/indexes/explain.js";
 import { fault } from "../../../src/kernel/fault.js";
 import type { FragmentId } from "../../../src/names/subjects.js";
 import type { Examined } from "../../../src/query/exec.js";
@@ -56,5 +56,6 @@ export function planField(table: TableDef, query: QueryOf<"scan">, all: Examined
   const exception = `; ${unused} of ${fragments.length} fragments did not use it, because it is incomplete there or would not help`;
   const why = plan.indexes.length > 0 && unused > 0 ? plan.why + exception : plan.why;
   const rowsExamined = fragments.reduce((sum, one) => sum + one.rowsExamined, 0);
-  return { plan: withWarnings({ ...plan, indexes, why, rowsExamined, fragments }, query.warnings) };
+  const whole = { ...plan, indexes, why, rowsExamined, fragments };
+  return { plan: withWarnings(query.warnings?.length ? withoutAdvice(whole) : whole, query.warnings) };
 }

@@ -82,6 +82,12 @@ export function withListChange(doc: Doc, field: string, change: ListChange): Doc
   return { ...doc, [field]: list.map((element) => (isChosen(element) ? { ...element, ...values } : element)) };
 }
 
+/** A rename of one top-level field to another. */
+export function withRename(doc: Doc, from: string, to: string): Doc {
+  const { [from]: value, ...others } = doc;
+  return value === undefined ? doc : { ...others, [to]: value };
+}
+
 /** The groups, with repetitions, in which a row counts if they are formed by `path` with `each`. */
 export function elementGroups(doc: Doc, path: string): readonly unknown[] {
   const step = (value: unknown, name: string): readonly unknown[] => {

@@ -8,7 +8,7 @@ import type { Page, Table } from "../../../cluster/client/index.js";
 import { type Feature, supports } from "../../../src/config/versions.js";
 import type { Random } from "../../../src/kernel/random.js";
 import { subjects } from "../../../src/names/subjects.js";
-import { elementGroups, type ListChange, selects, withListChange } from "./document-model.js";
+import { elementGroups, type ListChange, selects, withListChange, withRename } from "./document-model.js";
 import { drawFilter, drawListing, drawOrder } from "./listings.js";
 import { anyCase, type Doc, inOrder, isObject, type OrderBy, ownerOfMail, periodNames } from "./order-model.js";
 import { changePlacement } from "./placement.js";
@@ -122,6 +122,7 @@ export class OrderedTable {
     if (this.random.next() < 0.5) await this.checkSteps();
     if (this.random.next() < 0.2) await this.checkGroups();
     if (await this.supports("documentQueries")) await this.checkLists();
+    if (await this.supports("renameChange")) await this.renameField();
   }
 
   private drawDoc(mail: string | undefined): Doc {
@@ -246,6 +247,23 @@ export class OrderedTable {
       () => `${text(rooms)} on ${key}: applied ${isApplied}`,
     );
     if (expected !== undefined) this.rows.set(key, expected);
+  }
+
+  /** Moves a value out of an indexed field or back. The other field has a dot in its name. */
+  private async renameField(): Promise<void> {
+    const { run, random } = this;
+    const key = pick(random, keys);
+    const [from, to] = random.next() < 0.5 ? (["v", "v.old"] as const) : (["v.old", "v"] as const);
+    const change = { [`."${from}"`]: { rename: `."${to}"` } };
+    const requestId = `${name}-${++this.writes}`;
+    await run.administer(() => this.handle.change(this.table.key(key), change, { requestId }));
+    this.rows.set(key, withRename(this.rows.get(key) ?? {}, from, to));
+    const stored = await run.retry(() => this.handle.get(this.table.key(key)));
+    run.expect(
+      "ordered",
+      selects({ row: { eq: this.rows.get(key) } }, { row: stored?.doc }),
+      () => `${text(change)} on ${key} left ${text(stored?.doc)}`,
+    );
   }
 
   /** An aggregate and an ordered scan give exact results, wherever their steps end. */

@@ -46,10 +46,13 @@ describe("a table with a schema", function () {
     assert.deepEqual(cluster.ok("t", "scan", {}), before);
   });
 
-  it("is accepted by ifAbsent only with the same schema", () => {
+  it("is accepted by ifAbsent with any schema, and keeps its own", () => {
     const table = { name: "t", partitioning: "range", splitAt: ["m"], ifAbsent: true };
-    ask("createTable", { ...table, schema });
-    assert.match(refusal("_cluster", "createTable", table)?.message ?? "", /already exists with another schema/);
+    assert.equal(ask("createTable", { ...table, schema }).schemaDiffers, undefined);
+    for (const other of [{}, { schema: { required: ["cost"] } }])
+      assert.equal(ask("createTable", { ...table, ...other }).schemaDiffers, true);
+    assert.equal(refusal("t", "put", { key: "a", doc: { price: "cheap" } })?.detail?.field, "price");
+    assert.equal(refusal("_cluster", "createTable", { ...table, ttlMs: 5 })?.code, "TABLE_EXISTS");
   });
 
   it("answers every write and checks every row when the work takes several turns", () => {
@@ -66,7 +69,7 @@ describe("a table with a schema", function () {
       counts.push(step.examined);
       cursor = step.cursor;
     }
-    assert.deepEqual([counts[0], counts.at(-1)], [3, 12]);
+    assert.deepEqual([counts[0], counts.at(-1)], [2, 12]);
   });
 
   it("reports older rows in steps, keeps them, and keeps the schema until it is removed", () => {

@@ -26,7 +26,8 @@ interface User {
 function sent(work: (table: <Doc extends object, K extends Key>() => TypedTable<Doc, K>) => Promise<unknown>[]) {
   const bodies: Fields[] = [];
   const call = async (_subject: string, body: Fields): Promise<Fields> => {
-    bodies.push(body);
+    // An empty page is followed by a sample of rows, which is not the caller's request.
+    if (body.limit !== 100) bodies.push(body);
     return { row: null, rows: [], cursor: null, version: 1, versions: [], groups: [], rowsSeen: 0 };
   };
   // Applies the stricter types to `Table`, as `connect` does.
