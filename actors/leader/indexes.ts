@@ -17,7 +17,7 @@ import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import { valueKeySchema } from "../../src/query/claims.js";
 import { decodeOrderBy } from "../../src/query/decode-order.js";
 import { filterIn } from "../../src/query/decode-parts.js";
-import { parsePath, pathText } from "../../src/query/path.js";
+import { needsExactForm, parsePath, pathText } from "../../src/query/path.js";
 import type { FieldPath } from "../../src/query/query.js";
 import type { IndexDef, TableDef, UniqueScope } from "../../src/table/table.js";
 import type { Draft } from "./draft.js";
@@ -60,6 +60,10 @@ export function createIndex(
   if (unsupported !== undefined) return unsupported;
   const fields = pathsIn(request.fields);
   if (!fields.ok) return fields;
+  const unnamed = fields.value.some(needsExactForm)
+    ? unsupportedByCluster(view, "exactPaths", "a path with a quoted name")
+    : undefined;
+  if (unnamed !== undefined) return unnamed;
   const kept = (table.indexes ?? []).filter((index) => index.refused === undefined || index.name !== request.name);
   const clash = kept.find((index) => index.name === request.name || isAlike(index, fields.value, request));
   if (clash !== undefined) {

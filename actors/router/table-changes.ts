@@ -139,7 +139,11 @@ export function createTableChanges(
         const difference = differenceFrom(found.def, request.value, body.replicas ?? 0);
         if (difference === undefined) return serving(name);
         // A view that is behind may still show a dropped table of this name.
-        return locations.seq(found) < viewSeq ? undefined : { fault: difference };
+        if (locations.seq(found) < viewSeq) return undefined;
+        // Migrations change the schema, and a service from before one must still be able to start.
+        if (body.ifAbsent !== true || String(difference.detail?.differs) !== "schema") return { fault: difference };
+        const reply = serving(name);
+        return reply && { ...reply, schemaDiffers: true };
       };
       const done: LeaderCall["done"] = ({ viewSeq }) =>
         waitFor(pending, `table ${name} was created; its fragments are still opening`, () => ready(viewSeq));

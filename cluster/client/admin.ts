@@ -32,7 +32,7 @@ import type { JournalOptions, JournalReply, JournalTables } from "./journal.js";
 import { checkOptions, type OptionRule } from "./options.js";
 import type { PublicationOptions } from "./publications.js";
 import type { QuotaInfo, QuotaOptions } from "./quotas.js";
-import { withAllViolations } from "./row-checks.js";
+import { noteKeptSchema, withAllViolations } from "./row-checks.js";
 import { exportLogins, type ImportedLogins, importLogins, type SavedLogins } from "./saved-logins.js";
 import { Steps } from "./steps.js";
 import { allTables } from "./table-pages.js";
@@ -46,7 +46,7 @@ export class Admin {
 
   /** Creates a table and waits until it serves requests. Throws `TABLE_EXISTS` or `BAD_NAME`. */
   async createTable(request: CreateTableOptions): Promise<CreateTableResult> {
-    const { table, fragments, replicas, copies } = await this.ask("createTable", request);
+    const { table, fragments, replicas, copies } = noteKeptSchema(await this.ask("createTable", request));
     const made = { table: String(table), fragments: Number(fragments), replicas: Number(replicas) };
     return typeof copies === "number" ? { ...made, copies } : made;
   }

@@ -175,7 +175,7 @@ export interface CreateTableOptions extends Deadline {
   readonly partitionSplits?: boolean;
   /** A JSON Schema that every written document must satisfy. */
   readonly schema?: object;
-  /** Accepts an existing table with the same settings. `replicas` and `partitionSplits` count only if given. */
+  /** Accepts an existing table with the same settings and any schema. `replicas` and `partitionSplits` count only if given. */
   readonly ifAbsent?: boolean;
   /** All row versions will be at least this large: for a table that replaces one of another cluster. */
   readonly minVersion?: number;

@@ -2,6 +2,7 @@
 
 import type { FieldNames } from "../../src/config/renamed-fields.js";
 import type { HealthReport } from "../../src/health/report.js";
+import { withoutAdvice } from "../../src/indexes/explain.js";
 import type { LoadHistory } from "../../src/load/load-history.js";
 import { subjects } from "../../src/names/subjects.js";
 import type { OperationName } from "../../src/protocol/operations.js";
@@ -79,7 +80,8 @@ export class Cluster {
     const { orderBy } = checkOptions("explain", options, { names: ["orderBy"], guards: [] });
     const plan = await this.ask<Pick<ScanPlan, "indexes" | "why">>("explain", { table, filter, orderBy });
     const scan = (body: Fields): Promise<Fields> => this.call(subjects.query(table, "scan"), body);
-    return withWarnings(plan, await listWarnings({ filter, orderBy }, scan));
+    const warnings = await listWarnings({ filter, orderBy }, scan);
+    return withWarnings(warnings.length > 0 ? withoutAdvice(plan) : plan, warnings);
   }
   /** Lists the nodes and the leader of each control partition. */
   async nodes(): Promise<{ readonly nodes: readonly NodeInfo[]; readonly partitions: readonly PartitionInfo[] }> {

@@ -41,6 +41,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     `foreshard scan users --where "age >= 18" --explain`,
     "foreshard scan load --partition oslo --limit 10",
   ],
+  count: ["foreshard count users", 'foreshard count users --where "age >= 18"'],
   aggregate: ["foreshard aggregate users count avg:age", "foreshard aggregate load count sum:value --by series"],
   transact: [
     `foreshard transact '[{"table": "users", "op": "put", "key": "ann", "doc": {}}, {"table": "mails", "op": "insert", "key": "a@b.c", "doc": {}}]'`,

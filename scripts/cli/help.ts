@@ -14,6 +14,7 @@ export const commandGroups: Readonly<Record<string, readonly string[]>> = {
       "delete",
       "update-range",
       "scan",
+      "count",
       "aggregate",
       "watch",
       "transact",

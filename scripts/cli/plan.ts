@@ -5,6 +5,7 @@ import type { HealthReport, MoveInfo, PlanInfo } from "../../cluster/client/inde
 import { planSummary } from "../../cluster/monitoring/messages/health.js";
 import { adviceSentences, eventSentences, plannedSteps, timeOfDay } from "../../cluster/monitoring/messages/plan.js";
 import { isTroubled } from "../../src/health/verdict.js";
+import { isName } from "../../src/names/subjects.js";
 import { storageSentences } from "../../src/storage/texts.js";
 import { formatDuration } from "../../src/text/duration.js";
 import { formatMoment } from "../../src/text/moment.js";
@@ -17,10 +18,18 @@ import { policyChange, policyLines } from "./policy-fields.js";
 import { acting, type CommonOptions, withClient, withCommon } from "./session.js";
 import { visible } from "./terminal.js";
 
+/** SQL users expect `explain` to take a table. */
+function explainedMove(text: string): number {
+  if (!isName(text)) return moveArgument(text);
+  throw new UsageError(
+    `explain takes the number of a move, from: foreshard moves --history; for the plan of a query, run: foreshard scan ${text} --where CONDITION --explain`,
+  );
+}
+
 export function addPlanCommands(program: Command): void {
   withCommon(commandOf(program, "plan")).action(acting(plan));
   withCommon(
-    program.command("explain").argument("<move>", "a move's number, from: foreshard moves --history", moveArgument),
+    program.command("explain").argument("<move>", "a move's number, from: foreshard moves --history", explainedMove),
   )
     .description("show why a move was made and whether it helped")
     .action(acting(explain));

@@ -38,7 +38,7 @@ const files: readonly CommandFile[] = [
   },
   { commands: ["index"], load: async () => (await import("./indexes.js")).addIndexCommands },
   {
-    commands: ["put", "get", "delete", "scan", "aggregate", "watch"],
+    commands: ["put", "get", "delete", "scan", "count", "aggregate", "watch"],
     load: async () => (await import("./rows.js")).addRowCommands,
   },
   { commands: ["update-range"], load: async () => (await import("./update-range.js")).addUpdateRangeCommand },

@@ -118,6 +118,8 @@ export const featureVersions = {
   renameChange: 5,
   /** Schemas with lookahead, `discriminator`, the formats of generators, or references below a nested `$id`. */
   generatedSchemas: 5,
+  /** Paths with quoted names, which reach any field. */
+  exactPaths: 5,
   /** Primaries report where the load and the rows of a fragment lie. */
   keySurveys: 5,
   /** A log that continues after a loss skips LSNs, so that no row version is reused. */
