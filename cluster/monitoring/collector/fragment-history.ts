@@ -28,7 +28,21 @@ interface Series {
   readonly counts: Float32Array;
   readonly firstInterval: number;
   lastInterval: number;
-  tenant: string | undefined;
+  /** The group with the most requests, and its lead over the others (Boyer and Moore's majority vote). */
+  group: string;
+  lead: number;
+  /** The recent requests, on the scale of `lead`. */
+  votes: number;
+}
+
+/** The weight that earlier requests keep with each vote, so that the leading group can change. */
+const voteDecay = 0.95;
+
+function vote(series: Series, group: string, count: number): void {
+  const lead = voteDecay * series.lead + (group === series.group ? count : -count);
+  if (lead < 0) series.group = group;
+  series.lead = Math.abs(lead);
+  series.votes = voteDecay * series.votes + count;
 }
 
 export function createFragmentHistory(): FragmentHistory {
@@ -51,7 +65,14 @@ export function createFragmentHistory(): FragmentHistory {
   function seriesOf(fragment: FragmentId, interval: number): Series {
     const known = all.get(fragment);
     if (known !== undefined) return known;
-    const series = { counts: new Float32Array(columns), firstInterval: interval, lastInterval: 0, tenant: undefined };
+    const series = {
+      counts: new Float32Array(columns),
+      firstInterval: interval,
+      lastInterval: 0,
+      group: "",
+      lead: 0,
+      votes: 0,
+    };
     all.set(fragment, series);
     return series;
   }
@@ -65,18 +86,14 @@ export function createFragmentHistory(): FragmentHistory {
       }
       if (interval > last) advance(interval);
       if (interval < first) return;
-      const totals = new Map<Series, { all: number; most: number; group: string }>();
+      const at = columnOf(interval) % columns;
       for (const { fragment, group, ops } of cells) {
         const count = ops.reduce((sum, op) => sum + op.count, 0);
         const series = seriesOf(fragment, interval);
-        const at = columnOf(interval) % columns;
         series.counts[at] = (series.counts[at] ?? 0) + count;
         series.lastInterval = Math.max(series.lastInterval, interval);
-        const total = totals.get(series) ?? { all: 0, most: 0, group };
-        totals.set(series, { ...total, all: total.all + count, ...(count > total.most && { most: count, group }) });
+        vote(series, group, count);
       }
-      for (const [series, { all: count, most, group }] of totals)
-        series.tenant = 2 * most > count && isTenantGroup(group) ? tenantName(group) : undefined;
     },
     edgesMs() {
       const length = last < 0 ? 0 : columnOf(last) - columnOf(first) + 2;
@@ -95,6 +112,9 @@ export function createFragmentHistory(): FragmentHistory {
       const series = all.get(fragment);
       return series && [series.firstInterval * intervalMs, (series.lastInterval + 1) * intervalMs];
     },
-    tenant: (fragment) => all.get(fragment)?.tenant,
+    tenant(fragment) {
+      const { group = "", lead = 0, votes = 0 } = all.get(fragment) ?? {};
+      return isTenantGroup(group) && 2 * lead > votes ? tenantName(group) : undefined;
+    },
   };
 }

@@ -36,8 +36,9 @@ export function syntheticSources(cluster: SyntheticLoad): HeatSources {
   // One sample stands for the three of a column.
   for (let interval = newest - 359; interval <= newest; interval++) {
     const atMs = interval * sampleMs;
+    const total = cluster.loadAt(atMs);
     const cells = Array.from({ length: interval % 3 === 0 ? fragments : 0 }, (_, fragment) => {
-      const count = (3 * loadOf(cluster, fragment, atMs) * sampleMs) / 1000;
+      const count = (3 * loadOf(cluster, fragment, atMs, total) * sampleMs) / 1000;
       return { fragment, table: 0, group: "client", ops: [{ kind: 0, count, bytes: 0, serviceMs: 0 }] };
     });
     history.take({ interval, intervalMs: sampleMs, cells });
@@ -48,9 +49,10 @@ export function syntheticSources(cluster: SyntheticLoad): HeatSources {
   return { nowMs, nodeCapacity: capacity, views: [viewOf(cluster)], history, plans: [planOf(cluster)], moves };
 }
 
-function loadOf({ fragments, nowMs, capacity, loadAt }: SyntheticLoad, id: number, atMs: number): number {
+function loadOf(cluster: SyntheticLoad, id: number, atMs: number, total = cluster.loadAt(atMs)): number {
+  const { fragments, nowMs, capacity } = cluster;
   const minute = (atMs - nowMs) / minuteMs;
-  const usual = (loadAt(atMs) / fragments) * (0.7 + 0.5 * Math.sin(id * 2.4) + 0.2 * Math.sin(minute / 9 + id));
+  const usual = (total / fragments) * (0.7 + 0.5 * Math.sin(id * 2.4) + 0.2 * Math.sin(minute / 9 + id));
   const isSplit = minute >= pastPeak.splitAt;
   if (id === pastPeak.child && !isSplit) return 0;
   const isPastPeak =
@@ -74,7 +76,8 @@ function viewOf({ nodes, fragments, tables }: SyntheticLoad): HeatSources["views
     };
     const [from, to, primary] = [bound(order.length), bound(order.length + 1), nodes[id % nodes.length]];
     view.fragments.set(id, { id, table, from, to, primary } as FragmentView);
-    view.order.set(table, [...order, id]);
+    order.push(id);
+    view.order.set(table, order);
     const partitioning = table === 0 ? "range" : "hash";
     view.tables.set(table, {
       id: table,
