@@ -37,6 +37,7 @@ import { LogMover } from "./leader/log-moves.js";
 import { onWarmed, takeWarmingRequests } from "./leader/moves/warming.js";
 import { announceMoves, createMovesMemory } from "./leader/moves.js";
 import { OpenIncidents } from "./leader/open-incidents.js";
+import { Surveys } from "./leader/planner/surveys.js";
 import { createPlannerMemory, onForecasts } from "./leader/planner.js";
 import { createTrialMemory, onTrialResult } from "./leader/policy-trial.js";
 import { answerQuestion } from "./leader/questions.js";
@@ -105,7 +106,7 @@ function initialState(config: LeaderConfig, { hash, logSpace }: LeaderWiring): L
     openIncidents: new OpenIncidents(sessions),
     moves: createMovesMemory(),
     sizing: { nextAtMs: 0, fragments: new Map() },
-    planner: createPlannerMemory(config),
+    planner: createPlannerMemory(config, new Surveys(tickets, sessions, tail)),
     scaling: createScalingMemory(),
     outlook: { events: new Map() },
     trial: createTrialMemory(),
@@ -132,7 +133,7 @@ function step(state: LeaderState, message: LeaderMessage, context: Context): Eff
   if (state.leadership.kind !== "standby" && !state.lease.holds(context.nowMs))
     effects.push(...leave(state, leaseOver));
   effects.push(...handle(state, message, context));
-  effects.push(...writeNextRecord(state, context), ...takeWarmingRequests(state));
+  effects.push(...writeNextRecord(state, context), ...takeWarmingRequests(state), ...state.planner.surveys.take());
   if (state.stopped && state.lease.isLeft) effects.push({ kind: "stop", id: leaderActorId(state.config.partition) });
   return effects;
 }
@@ -256,7 +257,10 @@ function onWorld(state: LeaderState, message: WorldMessage, context: Context): E
   if (trim !== undefined) return trim;
   if (state.leadership.kind === "entering") return onEntering(state, state.leadership, message, context) ?? none;
   if (message.kind === "woke" && message.name === tickTimer) return onTick(state, context);
-  if (message.kind === "answered") return onWarmed(state, message);
+  if (message.kind === "answered") {
+    state.planner.surveys.onAnswered(message.ticket, message.outcome);
+    return onWarmed(state, message);
+  }
   if (message.kind === "computed") return onTrialResult(state, message, context) ?? none;
   if (message.kind === "appended") return onNoted(state, message) ?? none;
   return none;

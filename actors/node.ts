@@ -59,6 +59,7 @@ import { ShedDemandMeter } from "./node/shed-demand.js";
 import type { NodeConfig, NodeMessage, NodeState, NodeWiring } from "./node/state.js";
 import { readStoredCapacity, storeCapacity } from "./node/stored-capacity.js";
 import { noSubscriptions, onStreamEnd, reviewSubscriptions, subscriptionsTimer } from "./node/subscriptions.js";
+import { Surveyor } from "./node/surveyor.js";
 import { createVerifyRound, onVerifyDone, verifyTick, verifyTimer } from "./node/verify.js";
 import { onLoad, workSinkOf } from "./node/work.js";
 import { OpeningTurns } from "./shard/opening-turns.js";
@@ -78,11 +79,12 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     diskReadsPerSecond: config.diskReadsPerSecond,
     stored: readStoredCapacity(wiring.store),
   });
+  const shared = createSharedState();
   const reportDemand = createDemandReporter();
   const state: NodeState = {
     config,
     wiring,
-    shared: createSharedState(),
+    shared,
     tickets,
     partitions: Array.from({ length: config.partitions }, (_, partition) => ({
       tail: createTail({ partition, tickets, isRelaxed: true }),
@@ -98,6 +100,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     sharedWriters: new Map(),
     sharedReader: new SharedReader(tickets, wiring.hash),
     warmer: new CacheWarmer(wiring.store, tickets, power.delays.pacer),
+    surveyor: new Surveyor(wiring.store, tickets, shared.keys),
     diskReads: new DiskReads(),
     jobs: new IdMap(),
     nextJob: 1,
@@ -164,7 +167,9 @@ const handlers: Handlers<NodeState, NodeMessage> = {
   followNews: (state, message, context) => onTail(state, message, context) ?? onNews(state, message),
   load: (state, load, { nowMs }) => onLoad(state, load, nowMs),
   prefetched: (state, { ticket }, { nowMs }) =>
-    state.warmer.onPrefetched(ticket, nowMs) ?? state.diskReads.onPrefetched(ticket, nowMs),
+    state.warmer.onPrefetched(ticket, nowMs) ??
+    state.surveyor.onPrefetched(ticket, nowMs) ??
+    state.diskReads.onPrefetched(ticket, nowMs),
   flushShared: (state, { subject }) => state.sharedWriters.get(subject)?.flush() ?? [],
   findShared: (state, { query }) => state.sharedReader.find(query),
   logRead: (state, message, context) =>
@@ -219,7 +224,11 @@ function onRequest(state: NodeState, request: Request, context: Context): Effect
   const access = accessOf(state, request.subject);
   if (access !== undefined || request.subject === subjects.exec(id)) return onExec(state, request, access, context);
   if (request.subject === subjects.peer(id))
-    return state.warmer.onRequest(request, state.shards, context.nowMs) ?? onPeer(state, request, context);
+    return (
+      state.warmer.onRequest(request, state.shards, context.nowMs) ??
+      state.surveyor.onRequest(request, state.shards, context.nowMs) ??
+      onPeer(state, request, context)
+    );
   const why = fault("UNKNOWN_OPERATION", `node ${id} does not answer at this subject`);
   return [{ kind: "reply", to: request.from, body: { fault: why } }];
 }

@@ -18,8 +18,8 @@ export function mixOf(parts: readonly Pick<DemandPart, "lane" | "scale">[]): Mix
   return { lanes: [...scales.keys()], scales: [...scales.values()] };
 }
 
-export function halved({ lanes, scales }: Mix): Mix {
-  return { lanes, scales: scales.map((scale) => scale / 2) };
+export function scaled({ lanes, scales }: Mix, share: number): Mix {
+  return { lanes, scales: scales.map((scale) => scale * share) };
 }
 
 /** Adds the loads of two fragments that are merged. Both must be derived from the same series. */
@@ -61,7 +61,7 @@ export function mixLoads(lanes: Loads, mixes: readonly Mix[]): Loads {
     const known = drawn.get(key);
     if (known !== undefined) return known;
     const created = new Float64Array(samples);
-    lanes.addStep(lane, step, 1, created);
+    lanes.addSteps([{ fragment: lane, share: 1 }], step, created);
     drawn.set(key, created);
     return created;
   }
@@ -83,14 +83,6 @@ export function mixLoads(lanes: Loads, mixes: readonly Mix[]): Loads {
     now: nowOf,
     isForecast: (at) =>
       2 * sumOver(mixes[at] ?? nothing, (lane) => (lanes.isForecast(lane) ? lanes.now(lane) : 0)) >= nowOf(at),
-    draw(at, into) {
-      into.fill(0);
-      const { lanes: of, scales } = mixes[at] ?? nothing;
-      for (let step = 0; step < steps; step++)
-        for (let index = 0; index < of.length; index++)
-          add(samplesOf(of[index] ?? 0, step), scales[index] ?? 0, into, step * samples);
-    },
-    addStep: (at, step, share, into) => addSteps([{ fragment: at, share }], step, into),
     addSteps,
     day: () => mixDay(lanes.day?.(), mixes),
     summarise(at, tail, mean, upper) {

@@ -83,7 +83,8 @@ export function runBacktest(life: BacktestOptions): Outcome {
       moves: simulated.moves(),
       loads: mixLoads(forecastSource.loads(steps, wallMs, policy), mixes),
     };
-    const { actions } = planRound(input, policy);
+    simulated.peaks.observe(input, policy);
+    const { actions } = planRound({ ...input, scenarios: simulated.peaks.scenariosFor(input.fragments) }, policy);
     if (actions.length === 0) return;
     const storedBytes = simulated.storedBytes();
     let bytes = 0;

@@ -7,10 +7,11 @@ import type { Policy } from "../../src/config/policy.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { placeFragments } from "../../src/placement/place.js";
 import type { Action } from "../../src/plan/action.js";
-import { type PendingMove, type PlanFragment, placesAfter } from "../../src/plan/load-model.js";
+import { type PendingMove, type PlanFragment, placesAfter } from "../../src/plan/input.js";
+import { PeakMemory } from "../../src/plan/peaks.js";
 import { createRing } from "../../src/ring/ring.js";
 import type { Demand } from "./demand.js";
-import { halved, joined, type Mix, mixOf } from "./mix.js";
+import { joined, type Mix, mixOf, scaled } from "./mix.js";
 
 export interface ClusterShape {
   readonly nodes: number;
@@ -33,8 +34,8 @@ export interface SimulatedFragment {
   spare: number;
   movedMs: number | undefined;
   cutMs: number | undefined;
-  /** Fragments split off from this one, nearest first. */
-  halves: readonly number[];
+  /** The next fragment, if both are pieces of one. */
+  next: number | undefined;
 }
 
 interface Underway extends PendingMove {
@@ -58,6 +59,8 @@ export interface StartedAction {
 
 export interface SimulatedCluster {
   readonly fragments: readonly SimulatedFragment[];
+  /** The planner's memory, which follows splits and merges. */
+  readonly peaks: PeakMemory;
   fragment(id: number): SimulatedFragment | undefined;
   /** Incremented whenever the distribution of load changes. */
   version(): number;
@@ -73,7 +76,7 @@ export interface SimulatedCluster {
   inUse(): ReadonlySet<string>;
   /** Share of a node's capacity that copies take. */
   copying(node: string): number;
-  /** Fragments that were moved twice within the cool-down. */
+  /** Fragments that were moved twice within the cool-down, other than to stop shedding. */
   hasty(): number;
 }
 
@@ -92,6 +95,7 @@ export function createSimulatedCluster(
   const fragments = settled(demand, shape, hash);
   const byId = new Map(fragments.map((one) => [one.id, one]));
   const { copyShare } = prices;
+  const peaks = new PeakMemory();
   let moves: Underway[] = [];
   let [hasty, born, version] = [0, fragments.length, 0];
   let seen: { readonly version: number; readonly aheadMs: number; readonly fragments: PlanFragment[] } | undefined;
@@ -123,26 +127,25 @@ export function createSimulatedCluster(
     return { fragment, from, to, role, copies, endsMs, isPulling, adds };
   }
 
-  function split(one: SimulatedFragment, nowMs: number): void {
-    one.mix = halved(one.mix);
-    one.bytes /= 2;
-    one.cutMs = nowMs;
-    const child = { ...one, id: ++born };
-    one.halves = [child.id, ...one.halves];
-    child.halves = [];
+  /** Cuts the last of `pieces` equal pieces off. */
+  function splitOff(one: SimulatedFragment, pieces: number, nowMs: number): void {
+    const child = { ...one, id: ++born, mix: scaled(one.mix, 1 / pieces), bytes: one.bytes / pieces, cutMs: nowMs };
+    Object.assign(one, { mix: scaled(one.mix, 1 - 1 / pieces), bytes: one.bytes - child.bytes, cutMs: nowMs });
+    one.next = child.id;
     fragments.push(child);
     byId.set(child.id, child);
+    peaks.split(one.id, child.id, 1 / pieces);
   }
 
   function join(one: SimulatedFragment, right: number, nowMs: number): boolean {
     const other = byId.get(right);
-    if (other === undefined || one.halves[0] !== right || moves.some(({ fragment }) => fragment === right))
-      return false;
+    if (other === undefined || one.next !== right || moves.some(({ fragment }) => fragment === right)) return false;
     one.mix = joined(one.mix, other.mix);
     one.bytes += other.bytes;
     one.cutMs = nowMs;
     one.movedMs = later(one.movedMs, other.movedMs);
-    one.halves = [...other.halves, ...one.halves.slice(1)];
+    one.next = other.next;
+    peaks.merge(one.id, right);
     fragments.splice(fragments.indexOf(other), 1);
     byId.delete(right);
     return true;
@@ -150,6 +153,7 @@ export function createSimulatedCluster(
 
   return {
     fragments,
+    peaks,
     fragment: (id) => byId.get(id),
     version: () => version,
     moves: () => moves,
@@ -172,7 +176,7 @@ export function createSimulatedCluster(
       };
       const { cause, isLate, why, bytes } = action;
       version++;
-      if (action.kind === "split") split(one, nowMs);
+      if (action.kind === "split") for (let left = action.pieces ?? 2; left > 1; left--) splitOff(one, left, nowMs);
       else if (action.kind === "merge") {
         if (!join(one, action.right, nowMs)) return undefined;
       } else if (action.kind === "removeReplica") {
@@ -182,7 +186,7 @@ export function createSimulatedCluster(
       } else {
         const move = moveOf(one, action, nowMs);
         if (move === undefined) return undefined;
-        if (nowMs - (one.movedMs ?? Number.NEGATIVE_INFINITY) < coolDownMs) hasty++;
+        if (!action.isUrgent && nowMs - (one.movedMs ?? Number.NEGATIVE_INFINITY) < coolDownMs) hasty++;
         moves.push(move);
         if (move.isPulling) one.places = [move.to, ...one.places];
       }
@@ -211,7 +215,7 @@ export function createSimulatedCluster(
 }
 
 function plannedOf(
-  { id, places, bytes, spare, movedMs, cutMs, halves: [next] }: SimulatedFragment,
+  { id, places, bytes, spare, movedMs, cutMs, next }: SimulatedFragment,
   { spreadShare, writeShare }: ClusterShape,
   aheadMs: number,
 ): PlanFragment {
@@ -244,7 +248,7 @@ function settled(demand: Demand, { nodes, replicas, fragmentBytes }: ClusterShap
     spare: 0,
     movedMs: undefined,
     cutMs: undefined,
-    halves: [],
+    next: undefined,
   }));
 }
 

@@ -18,7 +18,8 @@ import type { Returns } from "./members.js";
 import { concurrentMovesOf } from "./moves/pace.js";
 import { fillingNodes, isSettling } from "./moves/settling.js";
 import { warmedFor, warmUp } from "./moves/warming.js";
-import { balancesByCount, policyOf } from "./planner.js";
+import { allows, noteStep } from "./planner/judge.js";
+import { policyOf } from "./planner.js";
 import { furthestEpoch, loadsOf } from "./replicas.js";
 import { scalerName } from "./scaling/absent-nodes.js";
 import type { Session } from "./sessions.js";
@@ -203,29 +204,33 @@ export function balance(state: LeaderState, draft: Draft, context: Context): voi
     return fragment?.epoch === epoch && mayHandOver(state, draft, fragment, to, nowMs) ? { fragment, to } : [];
   });
   const shifts = waiting.length > 0 || nowMs < state.balanceAtMs ? waiting : planShifts(state, draft, context);
-  const due = new Set(shifts.filter(({ fragment, to }) => warmUp(state, fragment, to)));
-  moves.shifts = shifts.filter((one) => !due.has(one)).map(({ fragment: { id, epoch }, to }) => ({ id, epoch, to }));
-  const changes = [...due].map(({ fragment, to }) => ({
-    fragment: fragment.id,
-    epoch: fragment.epoch + 1,
-    primary: to,
-  }));
+  const changes: Change[] = [];
+  const warming: Shift[] = [];
+  for (const shift of shifts) {
+    const { fragment, to } = shift;
+    // Each was judged on its own, and several may go to one node.
+    if (!allows(state, draft.view, shift, context)) continue;
+    if (warmUp(state, fragment, to)) {
+      noteStep(state, draft.view, shift);
+      changes.push({ fragment: fragment.id, epoch: fragment.epoch + 1, primary: to });
+    } else warming.push(shift);
+  }
+  moves.shifts = warming.map(({ fragment: { id, epoch }, to }) => ({ id, epoch, to }));
   if (changes.length > 0) draft.emit({ kind: "primariesChanged", changes, cause: "balance" satisfies Cause });
 }
 
-function planShifts(state: LeaderState, draft: Draft, { nowMs, wallMs }: Context): Shift[] {
+function planShifts(state: LeaderState, draft: Draft, context: Context): Shift[] {
+  const { nowMs, wallMs } = context;
   const { view } = draft;
   state.balanceAtMs = nowMs + leaderTuning.balancePauseMs;
-  const { consolidation, horizonMs, prices } = policyOf(view);
+  const { mode, consolidation, horizonMs, prices } = policyOf(view);
+  if (consolidation.act && mode !== "static" && mode !== "shadow") return [];
   const hasResized = !consolidation.act && isSettling(state.moves, view, wallMs, horizonMs, "primaries");
-  const isForAll = hasResized || balancesByCount(state, view, wallMs);
-  // A new or returning node gets its share even while the planner places primaries by load.
   const filling = fillingNodes(state.moves, view, wallMs, "primaries");
-  if (!isForAll && (filling.size === 0 || consolidation.act)) return [];
-  const movable = (fragment: FragmentView, to: NodeId): boolean => mayHandOver(state, draft, fragment, to, nowMs);
+  const movable = (fragment: FragmentView, to: NodeId): boolean =>
+    mayHandOver(state, draft, fragment, to, nowMs) && allows(state, view, { fragment, to }, context);
   const [limit, loadOf] = [Math.max(4, Math.ceil(view.fragments.size / 64)), loadsOf(state)];
-  const mayGain = (node: NodeId): boolean =>
-    (isForAll || filling.has(node)) && takesPrimaries(state, draft, node, nowMs);
+  const mayGain = (node: NodeId): boolean => takesPrimaries(state, draft, node, nowMs);
   const shifts = balancePrimaries(view, countsOf(view), limit, movable, { mayGain, loadOf });
   if (shifts.length === 0) return hasResized ? swapPrimaries(view, limit, movable, loadOf) : [];
   // The last handovers of a resize go as fast as latency allows. Running moves would undo many of them.

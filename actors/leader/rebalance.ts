@@ -18,6 +18,7 @@ import type { Draft } from "./draft.js";
 import { MoveBudget } from "./moves/budget.js";
 import { startOf } from "./moves/commands.js";
 import { fillingNodes, isSettling, rememberMoves } from "./moves/settling.js";
+import { allows, noteStep } from "./planner/judge.js";
 import { policyOf } from "./planner.js";
 import { loadsOf, parkedOf, ringOf } from "./replicas.js";
 import { scalerName } from "./scaling/absent-nodes.js";
@@ -108,13 +109,15 @@ function fillNodes(round: Round): void {
   const filling = fillingNodes(state.moves, view, context.wallMs, "replicas");
   if (filling.size === 0 && isPlacingNextRange(view, context.wallMs)) return;
   const isParked = ({ id }: FragmentView): boolean => ring.nodes.some((node) => formerlyOn(node.id)?.has(id));
+  const isAllowed = (to: NodeId, fragment: FragmentView, from: NodeId): boolean =>
+    room.fits(to, fragment, "planned", from) && allows(state, view, { fragment, from, to }, context);
   const transfers = rebalance(view, counts, {
     ring,
     limit: moveTuning.plannedMoves,
     mayTake: (node) => state.sessions.get(node)?.hasFullReport === true && !isFull(state, node, 0),
     mayCopyTo: (node) => mayCopyTo(round, node),
     isRestored: (node) => state.moves.arrivals.restored.has(node),
-    hasRoom: (to, fragment, from) => room.fits(to, fragment, "planned", from),
+    hasRoom: isAllowed,
     // A parked fragment is worth waiting for, for example while its primary changes.
     mayGive: (_, fragment) => view.moving.has(fragment.id) || isMovable(draft, fragment) || isParked(fragment),
     isFilling: (node) => filling.has(node),
@@ -128,7 +131,8 @@ function fillNodes(round: Round): void {
     const { fragment, from, to, held, share } = transfer;
     if (isCold(transfer) && !mayCopyTo(round, to)) continue;
     if (budget.isBusy(from) || budget.isBusy(to)) continue;
-    if (!isMovable(draft, fragment) || !room.fits(to, fragment, "planned", from)) continue;
+    if (!isMovable(draft, fragment) || !isAllowed(to, fragment, from)) continue;
+    noteStep(state, view, { fragment, from, to });
     const why =
       held < share
         ? `${to} holds ${held} replicas, below its fair share of ${Math.round(share)}`

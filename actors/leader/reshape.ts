@@ -62,8 +62,25 @@ export function splitFragment(
     return sameCut(running.at, at.value)
       ? ok([])
       : fail("NOT_POSSIBLE", `fragment ${id} is being split already; wait until that is done`);
-  const child = view.nextFragment * limits.controlPartitions + state.config.partition;
-  return ok([{ kind: "splitStarted", fragment: id, child, at: at.value, by, startedMs }]);
+  return splitAt(state, draft, fragment, at.value, by, startedMs);
+}
+
+/** Without `at`, the primary chooses the split key. */
+export function splitAt(
+  { config }: LeaderState,
+  { view }: Draft,
+  fragment: FragmentView,
+  at: Position | undefined,
+  by: string,
+  startedMs: number,
+): Result<readonly LedgerEvent[]> {
+  const table = view.tables.get(fragment.table);
+  const why = table && (busy(view, fragment) ?? tooMany(view, table) ?? splitRestriction(table));
+  if (why !== undefined) return { ok: false, fault: why };
+  if (at !== undefined && !isInside(fragment, at))
+    return fail("NOT_POSSIBLE", "the split key lies outside the fragment");
+  const child = view.nextFragment * limits.controlPartitions + config.partition;
+  return ok([{ kind: "splitStarted", fragment: fragment.id, child, at, by, startedMs }]);
 }
 
 export function mergeFragments(
@@ -223,7 +240,9 @@ function causeOf(by: string): SplitCause | undefined {
 
 function recordSplit(state: LeaderState, draft: Draft, { fragment, child, by }: Split, atMs: number): void {
   const status = servingStatus(state, draft, fragment);
-  const { cut, refused, upperLoad = by === requesters.growth ? 0 : undefined } = status ?? {};
+  const { cut, refused, upperLoad: sampled = by === requesters.growth ? 0 : undefined } = status ?? {};
+  // A cut may be for a load that has yet to arrive.
+  const upperLoad = state.planner.cutter.shareOf(child) ?? sampled;
   if (cut?.child === child) {
     const split = { fragment, child, at: cut.at, baseLsn: cut.lsn, baseHash: cut.hash, atMs };
     const cause = supports(draft.view, "plannedSplits") ? causeOf(by) : undefined;

@@ -15,7 +15,11 @@ import type { LoadCurves } from "../../src/load/curves.js";
 import type { Mix } from "../../src/load/mix.js";
 import type { NodeId } from "../../src/names/subjects.js";
 import type { Advice } from "../../src/plan/advise.js";
-import type { Plan, PlanInput } from "../../src/plan/plan.js";
+import type { PlanInput } from "../../src/plan/input.js";
+import type { LoadModel } from "../../src/plan/load-model.js";
+import type { Objective } from "../../src/plan/objective.js";
+import type { PeakMemory } from "../../src/plan/peaks.js";
+import type { Plan } from "../../src/plan/plan.js";
 import type { RelativeSpeeds } from "../../src/plan/relative-speeds.js";
 import type { AdminRequest } from "../../src/protocol/admin-codec.js";
 import type { Point } from "../../src/quota/outlook.js";
@@ -29,10 +33,13 @@ import type { LogMover } from "./log-moves.js";
 import type { MovesMemory } from "./moves/memory.js";
 import type { OpenIncidents } from "./open-incidents.js";
 import type { CpuLimitWatch } from "./planner/cpu-limits.js";
+import type { Cutter } from "./planner/cutter.js";
+import type { Declaration, Declarations } from "./planner/declarations.js";
 import type { Demands } from "./planner/demands.js";
 import type { LoadForecast } from "./planner/load-forecast.js";
 import type { OutlookMemory } from "./planner/outlook-memory.js";
-import type { SmallImbalances } from "./planner/small-imbalances.js";
+import type { Surveys } from "./planner/surveys.js";
+import type { Workload } from "./planner/workload.js";
 import type { Recovery } from "./recovery.js";
 import type { ScalingMemory } from "./scaling/memory.js";
 import type { Sessions } from "./sessions.js";
@@ -132,7 +139,11 @@ export interface LeaderState {
 export interface Round {
   readonly plan: Plan;
   readonly input: PlanInput;
+  /** The cluster before the plan. */
+  readonly model: LoadModel;
   readonly loadForecast: LoadForecast;
+  readonly workload: Workload;
+  readonly declarations: readonly Declaration[];
   readonly policy: Policy;
 }
 
@@ -140,8 +151,11 @@ export interface Round {
 export interface PlannerMemory {
   forecastCache: ForecastCache;
   slotMs: readonly number[];
+  lastAtMs: number | undefined;
   nextAtMs: number;
   last: Round | undefined;
+  /** A round's objective on the placement at a ledger sequence, for the steps that even out counts. */
+  judged: { readonly round: Round; readonly seq: number; readonly objective: Objective } | undefined;
   advised: { readonly round: Round; readonly advice: readonly Advice[] } | undefined;
   /**
    * When the planner last moved (`begun`) and last split or merged (`cut`) each fragment. The ledger's history is
@@ -153,8 +167,13 @@ export interface PlannerMemory {
   readonly mixes: Map<number, Mix>;
   readonly demands: Demands;
   readonly cpuLimits: CpuLimitWatch;
-  readonly imbalances: SmallImbalances;
+  readonly peaks: PeakMemory;
+  readonly surveys: Surveys;
+  readonly cutter: Cutter;
+  readonly declarations: Declarations;
   readonly speeds: RelativeSpeeds<NodeId>;
+  /** The last round found neither load nor an announcement. */
+  isIdle: boolean;
   /** Why there is no plan, for display. */
   silence: string;
 }

@@ -136,8 +136,6 @@ export const sizingTuning = {
   nextMoveMs: 3000,
   /** The factor by which a fragment must grow after a user's merge or a rejected split before it is split by size. */
   regrowth: 1.5,
-  /** The halves of a split by load stay on different nodes until a daily peak would have recurred. */
-  loadSplitKeptMs: 25 * 3_600_000,
   maxConcurrentMerges: 4,
 } as const;
 

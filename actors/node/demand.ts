@@ -36,7 +36,7 @@ export function createDemandReporter(): (state: MixState, cells: readonly Counte
       tracked.set(fragment, known);
       const demand = known.meter.note(byFragment.get(fragment) ?? [], spanMs, readableReplicas(state, view));
       if (status.demand !== undefined && !demandDiffers(status.demand, demand)) continue;
-      statuses.set(fragment, { ...status, demand });
+      statuses.set(fragment, { ...status, demand: { ...demand, to } });
       changed.add(fragment);
     }
   };

@@ -49,6 +49,7 @@ import type { CacheWarmer } from "./cache-warmer.js";
 import type { DiskReads } from "./disk-reads.js";
 import type { Sampling } from "./sampling.js";
 import type { ShedDemandMeter } from "./shed-demand.js";
+import type { Surveyor } from "./surveyor.js";
 
 /** See `subscriptions.ts`. */
 export interface Subscriptions {
@@ -280,6 +281,7 @@ export interface NodeState {
   /** Writers that batch the records of several fragments, by subject. */
   readonly sharedWriters: Map<string, SharedWriter>;
   readonly warmer: CacheWarmer;
+  readonly surveyor: Surveyor;
   readonly diskReads: DiskReads;
   readonly sharedReader: SharedReader;
   readonly jobs: IdMap<Job>;

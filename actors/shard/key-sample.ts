@@ -11,18 +11,19 @@ import type { ShardState } from "./state.js";
 
 /** Counts one operation; scans, aggregates and feeds have no key. */
 export function noteAccess(state: ShardState, op: Op, nowMs: number): void {
-  if (op.op === "get") touch(state, op.position, nowMs);
-  else if (op.op === "write") for (const { position } of op.steps) touch(state, position, nowMs);
+  if (op.op === "get") touch(state, op.position, nowMs, false);
+  else if (op.op === "write")
+    for (const { position, act } of op.steps) touch(state, position, nowMs, act === "put" || act === "insert");
 }
 
-function touch({ config, wiring }: ShardState, position: Position, nowMs: number): void {
+function touch({ config, wiring }: ShardState, position: Position, nowMs: number, mayInsert: boolean): void {
   const { keys } = wiring.shared;
   let load = keys.get(config.fragment);
   if (load === undefined) {
     load = createKeyLoad(config.fragment);
     keys.set(config.fragment, load);
   }
-  load.touch(position, nowMs);
+  load.touch(position, nowMs, mayInsert);
 }
 
 function sampleOf({ config, wiring }: ShardState): readonly Position[] {

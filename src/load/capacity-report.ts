@@ -2,6 +2,7 @@
 
 import * as z from "zod";
 import { pressureSchema } from "./pressure.js";
+import { maxShedShare } from "./saturation.js";
 
 const amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
 const positive = amount.positive();
@@ -43,6 +44,10 @@ export type NodeCapacity = Readonly<z.output<typeof nodeCapacitySchema>>;
 /** Demand divided by capacity. */
 export function utilizationOf({ work, capacityWork, qps, capacityQps }: NodeCapacity): number {
   return work !== undefined && capacityWork !== undefined ? work / capacityWork : qps / capacityQps;
+}
+
+export function isShedding({ pressure, qps }: NodeCapacity): boolean {
+  return (pressure?.shedQps ?? 0) > maxShedShare * qps;
 }
 
 /** The work per second that a typical disk sustains with the cluster's mix of requests; infinite if none is known. */

@@ -2,6 +2,7 @@
 // operations, and reads served by followers, of which the primary sees an equal share.
 
 import * as z from "zod";
+import type { Bytes } from "../kernel/bytes.js";
 import type { Immutable } from "../kernel/immutable.js";
 import type { CountedCell } from "./counter.js";
 
@@ -17,6 +18,8 @@ export const demandSchema = z.object({
   followerShare: amount,
   /** Name, `qps` and `work` of each recently active client group. */
   groups: z.array(z.tuple([z.string().max(256), amount, amount])),
+  /** The upper bound of the keys that were measured; empty if there is none. Absent before 0.5. */
+  to: z.custom<Bytes>((given) => given instanceof Uint8Array).optional(),
 });
 export type Demand = Immutable<z.output<typeof demandSchema>>;
 
@@ -24,12 +27,15 @@ export type Demand = Immutable<z.output<typeof demandSchema>>;
 const steadyMs = 30_000;
 const stepMs = 2000;
 const stepFactor = 1.4;
+/** The change must also exceed this many standard deviations of random arrivals. */
+const stepDeviations = 3;
 /** Work per second below which a group counts as idle. */
 const idleWork = 0.01;
 
 export class DemandMeter {
   private readonly groups = new Map<string, { queries: number; work: number }>();
   private seconds = 0;
+  private count = 0;
   private localWork = 0;
   private served = 0;
   private spread = 0;
@@ -38,8 +44,14 @@ export class DemandMeter {
   /** Records the fragment's load per client group in one interval. `copies` is the number of replicas serving reads. */
   note(cells: readonly CountedCell[], spanMs: number, copies: number): Demand {
     const localWork = cells.reduce((sum, { work }) => sum + work, 0);
-    const change = (localWork * 1000 * this.seconds) / (spanMs * this.localWork);
-    this.decay(Math.exp(-spanMs / (change < stepFactor && change > 1 / stepFactor ? steadyMs : stepMs)));
+    const count = cells.reduce((sum, { ops }) => sum + ops.reduce((all, op) => all + op.count, 0), 0);
+    const expectedShare = spanMs / (1000 * this.seconds);
+    const change = Math.abs(Math.log(localWork / (expectedShare * this.localWork)));
+    const chance = stepDeviations / Math.sqrt(Math.max(count, expectedShare * this.count));
+    // Work that starts or stops has an infinite change, which a few requests do not prove.
+    const isStep = Math.min(change, Math.log(2 * stepFactor)) > Math.max(Math.log(stepFactor), chance);
+    this.decay(Math.exp(-spanMs / (isStep ? Math.min(stepMs, 2 * spanMs) : steadyMs)));
+    this.count += count;
     this.localWork += localWork;
     this.seconds += Math.max(1, spanMs) / 1000;
     for (const { group, ops, work, unservedWork, anyCopy, anyCopyWork, applyWork } of cells) {
@@ -69,6 +81,7 @@ export class DemandMeter {
       if (sums.work < idleWork * this.seconds) this.groups.delete(group);
     }
     this.seconds *= factor;
+    this.count *= factor;
     this.localWork *= factor;
     this.served *= factor;
     this.spread *= factor;

@@ -1,21 +1,24 @@
-// Tracks a fragment's key accesses: a decaying sample, used to find the load median, and the hottest keys.
-// - One access in `every` is sampled at random; the others cost one subtraction.
-// - Memory is bounded by `sampleKeys` samples and `heavyKeys` counters.
-// - Old data decays: samples are overwritten at random, and counters are halved every `fadeAfter` samples.
+// Tracks a fragment's key accesses: the latest samples and those of its busiest time, which give split keys, and the
+// hottest keys.
+// - Accesses are sampled at random, down to one in `every` at high rates; the others cost one subtraction.
+// - Memory is bounded by twice `sampleKeys` samples and `heavyKeys` counters.
+// - Old data decays: the oldest samples are dropped, and counters are halved every `fadeAfter` samples.
 // Hot keys use the space-saving algorithm (Metwally, Agrawal, El Abbadi, "Efficient computation of frequent and top-k
 // elements in data streams"): a count overestimates by at most its `over`.
 
 import { type Bytes, byteText, compareBytes, copyBytes } from "../kernel/bytes.js";
 
 export interface KeyLoad {
-  /** Records one access to `key`. */
-  touch(key: Bytes, nowMs: number): void;
+  /** Records one access to `key`. A write that `mayInsert` says nothing about later load, as in an import. */
+  touch(key: Bytes, nowMs: number, mayInsert?: boolean): void;
   /** The hottest recent keys, in descending order. `share` is a lower bound on a key's fraction of all accesses. */
   heaviest(limit: number): readonly HeavyKey[];
   /** Recent accesses per second. */
   perSecond(nowMs: number): number;
-  /** The sampled keys, sorted, including duplicates. */
+  /** The latest sampled keys, sorted, including duplicates. */
   sample(): readonly Bytes[];
+  /** The samples that may describe later load: the latest ones, and those from the busiest time of the last day. */
+  lasting(nowMs: number): { readonly latest: RatedKeys; readonly peak: RatedKeys };
   /** Moves the statistics for keys from `at` onwards into a new tracker. */
   splitOff(at: Bytes, seed: number): KeyLoad;
 }
@@ -23,6 +26,21 @@ export interface KeyLoad {
 export interface HeavyKey {
   readonly key: Bytes;
   readonly share: number;
+}
+
+export interface RatedKeys {
+  /** In no order. */
+  readonly keys: readonly Bytes[];
+  readonly perSecond: number;
+}
+
+interface PeakKeys extends RatedKeys {
+  readonly atMs: number;
+}
+
+interface Sample {
+  readonly key: Bytes;
+  readonly mayInsert: boolean;
 }
 
 interface Counter {
@@ -33,24 +51,30 @@ interface Counter {
 }
 
 const every = 8;
-const sampleKeys = 512;
+/** The rate of samples at which fewer accesses are sampled. */
+const samplesPerSecond = 100;
+const sampleKeys = 1024;
+/** Older samples may precede the present load. */
+const latestKeys = 512;
 const heavyKeys = 64;
 const fadeAfter = 8192;
 const rateWindowMs = 10_000;
-/** Below this rate the sample stays minimal, because a node may have thousands of such fragments. */
-const quietPerSecond = 10;
+/** The sample covers at most this long, because a node may have thousands of quiet fragments. */
+const sampledSeconds = 60;
+const peakKeptMs = 25 * 3_600_000;
 
 /** Initial state of a fragment created by a split. */
 interface Past {
-  readonly places: readonly Bytes[];
+  readonly places: readonly Sample[];
   readonly counters: readonly Counter[];
   readonly weight: number;
   readonly rate: number;
+  readonly peak: PeakKeys;
 }
 
 /** `seed` determines which accesses are sampled. */
 export function createKeyLoad(seed: number, past?: Past): KeyLoad {
-  let places: Bytes[] = [...(past?.places ?? [])];
+  let places: Sample[] = [...(past?.places ?? [])];
   const heavy = new Map<string, Counter>((past?.counters ?? []).map((counter) => [counter.name, counter]));
   /** The same counters as an array, which is much faster to scan for the minimum, as each new key requires. */
   let counters: Counter[] = [...heavy.values()];
@@ -64,6 +88,7 @@ export function createKeyLoad(seed: number, past?: Past): KeyLoad {
   let sinceMs = 0;
   let counted = 0;
   let lastRate = past?.rate ?? 0;
+  let peak: PeakKeys = past?.peak ?? { keys: [], perSecond: 0, atMs: 0 };
 
   /** xorshift32: cheap, and uniform enough for sampling. */
   function draw(below: number): number {
@@ -74,14 +99,33 @@ export function createKeyLoad(seed: number, past?: Past): KeyLoad {
     return state % below;
   }
 
-  function sampleKey(key: Bytes): void {
+  function sampleKey(key: Bytes, nowMs: number, mayInsert: boolean): void {
+    const perSecond = Math.max(lastRate, (counted * 1000) / rateWindowMs);
+    const stride = Math.min(every, Math.ceil(perSecond / samplesPerSecond)) || 1;
+    const size = Math.min(sampleKeys, Math.max(minSamples, perSecond * sampledSeconds));
     const own = copyBytes(key);
-    const isQuiet = Math.max(lastRate, (counted * 1000) / rateWindowMs) < quietPerSecond;
-    if (places.length < (isQuiet ? minSamples : sampleKeys)) places.push(own);
-    else places[draw(places.length)] = own;
+    skip = 1 + draw(2 * stride - 1);
+    // Dropping a quarter at a time keeps the cost of a sample constant.
+    if (places.push({ key: own, mayInsert }) >= 1.25 * size) {
+      places = places.slice(-size);
+      const latest = lastingAt(perSecond);
+      if (latest.perSecond >= peak.perSecond || nowMs - peak.atMs > peakKeptMs) peak = { ...latest, atMs: nowMs };
+    }
+    if (draw(every) >= stride) return;
     count(own);
     weight++;
     if (++sampled % fadeAfter === 0) fade();
+  }
+
+  function lastingAt(perSecond: number): RatedKeys {
+    const keys = places.flatMap(({ key, mayInsert }) => (mayInsert ? [] : [key]));
+    return { keys, perSecond: (perSecond * keys.length) / (places.length || 1) };
+  }
+
+  function rateAt(nowMs: number): number {
+    roll(nowMs);
+    const spentMs = nowMs - sinceMs;
+    return spentMs < 1000 ? lastRate : (counted * 1000 + lastRate * (rateWindowMs - spentMs)) / rateWindowMs;
   }
 
   function count(key: Bytes): void {
@@ -140,12 +184,11 @@ export function createKeyLoad(seed: number, past?: Past): KeyLoad {
   }
 
   return {
-    touch(key, nowMs) {
+    touch(key, nowMs, mayInsert = false) {
       counted++;
       if (--skip > 0) return;
-      skip = 1 + draw(2 * every - 1);
       roll(nowMs);
-      sampleKey(key);
+      sampleKey(key, nowMs, mayInsert);
     },
     heaviest(limit) {
       return counters
@@ -153,22 +196,30 @@ export function createKeyLoad(seed: number, past?: Past): KeyLoad {
         .sort((a, b) => b.share - a.share || compareBytes(a.key, b.key))
         .slice(0, limit);
     },
-    perSecond(nowMs) {
-      roll(nowMs);
-      const spentMs = nowMs - sinceMs;
-      return spentMs < 1000 ? lastRate : (counted * 1000 + lastRate * (rateWindowMs - spentMs)) / rateWindowMs;
-    },
-    sample: () => [...places].sort(compareBytes),
+    perSecond: rateAt,
+    sample: () =>
+      places
+        .slice(-latestKeys)
+        .map(({ key }) => key)
+        .sort(compareBytes),
+    lasting: (nowMs) => ({ latest: lastingAt(rateAt(nowMs)), peak }),
     splitOff(at, other) {
       const isUpper = (key: Bytes): boolean => compareBytes(key, at) >= 0;
-      const share = places.length === 0 ? 0 : places.filter(isUpper).length / places.length;
+      const share = places.length === 0 ? 0 : places.filter(({ key }) => isUpper(key)).length / places.length;
+      const peakOf = (keys: readonly Bytes[]): PeakKeys => ({
+        ...peak,
+        keys,
+        perSecond: (peak.perSecond * keys.length) / (peak.keys.length || 1),
+      });
       const upper = {
-        places: places.filter(isUpper),
+        peak: peakOf(peak.keys.filter(isUpper)),
+        places: places.filter(({ key }) => isUpper(key)),
         counters: counters.filter(({ key }) => isUpper(key)),
         weight: weight * share,
         rate: lastRate * share,
       };
-      places = places.filter((key) => !isUpper(key));
+      peak = peakOf(peak.keys.filter((key) => !isUpper(key)));
+      places = places.filter(({ key }) => !isUpper(key));
       counters = counters.filter(({ key }) => !isUpper(key));
       for (const { name } of upper.counters) heavy.delete(name);
       weight -= upper.weight;
@@ -180,7 +231,7 @@ export function createKeyLoad(seed: number, past?: Past): KeyLoad {
 }
 
 /** Minimum sample size for estimating the load distribution. */
-const minSamples = 64;
+export const minSamples = 64;
 
 /** Fraction of the sampled accesses at or after `at`; undefined if the sample is too small. */
 export function shareFrom(sample: readonly Bytes[], at: Bytes): number | undefined {

@@ -4,7 +4,7 @@
 // - An operation costs `requestWork`, plus `examineWork` for the rows that it scans, plus `applyWork` on each replica.
 
 import type { Op, OpResult } from "../query/exec.js";
-import { opRequestBytes } from "./kinds.js";
+import { isWrite, loadKinds, opRequestBytes } from "./kinds.js";
 
 /** Ratios of the process CPU time of saturated nodes. */
 const prices = {
@@ -54,6 +54,12 @@ export function applyWork(rows: number, bytes: number, indexEntries: number): nu
 /** Work of reads that miss the cache, in addition to that of their operations. */
 export function diskReadWork(reads: number): number {
   return prices.diskRead * reads;
+}
+
+/** Work on the serving node for an operation on rows of 1 KiB. `kind` is an index into `loadKinds`. */
+export function typicalWork(kind: number): number {
+  if (isWrite(kind)) return prices.write + prices.writtenRow + prices.writtenKiB + applyWork(1, kib, 0);
+  return loadKinds[kind] === "get" ? prices.get : prices.rangeRead;
 }
 
 /** Expected work on the serving node, judged from the request alone. */

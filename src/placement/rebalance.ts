@@ -192,8 +192,11 @@ function needsOf(view: ClusterView, counts: Counts, rules: TransferRules): Needs
   const total = sum(rules.ring.nodes.map(({ id }) => held(id)));
   const bounds = replicaBounds(rules.ring.nodes, replicaCounts(view), { total });
   const filling = new Set<NodeId>();
+  // A split by load adds no data, so it leaves no node short.
+  const wholeShare =
+    [...view.fragments.values()].filter((one) => one.splitCause !== "load").length / view.fragments.size;
   for (const [node, { share, max }] of bounds) {
-    if (held(node) >= share / 2 && !rules.isFilling(node)) continue;
+    if (held(node) >= (wholeShare || 1) * (share / 2) && !rules.isFilling(node)) continue;
     filling.add(node);
     bounds.set(node, { share, min: Math.floor(share), max });
   }

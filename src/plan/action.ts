@@ -7,7 +7,7 @@ interface Reasoned {
   readonly fragment: FragmentId;
   /** Which piece of `fragment`, from 1, if the action follows a split of the same plan. */
   readonly piece?: number;
-  /** The node being relieved. */
+  /** The node that gives up its replica or the primary role. */
   readonly from: NodeId;
   /** Bytes copied. */
   readonly bytes: number;
@@ -22,9 +22,11 @@ interface Reasoned {
   readonly isLate: boolean;
   /** The trigger: a forecast, the current load, or low load. */
   readonly cause: "forecast" | "present" | "calm";
-  /** Reduction in overload probability, summed over the forecast steps. */
+  /** Requests are about to be shed, or declared load would overload the node, so no cooldown applies. */
+  readonly isUrgent?: boolean;
+  /** How much the action lowers the objective. */
   readonly gain: number;
-  /** Highest overload probability in any forecast step: of `from` before and after the action, and of `to` after it. */
+  /** Highest overload probability in any period: of the relieved node before and after the plan, and of `to` after it. */
   readonly riskBefore: number;
   readonly riskAfter: number;
   readonly riskTo: number;

@@ -1,9 +1,8 @@
 // Estimates the nodes needed in each forecast step, from the total load and the average node capacity.
 
-import type { Policy } from "../config/policy.js";
 import type { HealthVerdict } from "../health/report.js";
 import { isTroubled } from "../health/verdict.js";
-import { capacityOf, type LoadModel, matrixOf } from "./load-model.js";
+import type { LoadModel } from "./load-model.js";
 import { beginOf } from "./price.js";
 
 export interface Advice {
@@ -18,23 +17,21 @@ export interface Advice {
 }
 
 /** Returns one entry per step, or none if no capacity is known. Nodes that cannot accept load are not counted. */
-export function advise(model: LoadModel, { risk }: Policy): readonly Advice[] {
-  const open = model.nodes.flatMap(({ isOpen }, node) => (isOpen && capacityOf(model, node) > 0 ? [node] : []));
-  const capacityThere = open.reduce((sum, node) => sum + capacityOf(model, node), 0) * model.input.fullShare;
+export function advise(model: LoadModel): readonly Advice[] {
+  const { open, policy, parts } = model;
+  const { loads, grid, nowMs } = model.input;
+  const capacityThere = open.reduce((sum, node) => sum + model.capacityOf(node), 0) * policy.fullShare;
   if (capacityThere === 0) return [];
-  const { steps, samples } = model;
-  const total = new Float64Array(steps * samples);
-  for (let node = 0; node < model.nodes.length; node++) {
-    if ((model.held[node]?.length ?? 0) === 0) continue;
-    const matrix = matrixOf(model, node);
-    for (let at = 0; at < total.length; at++) total[at] = (total[at] ?? 0) + (matrix[at] ?? 0);
-  }
-  const each = capacityThere / open.length;
-  return Array.from({ length: steps }, (_, step) => {
-    const column = total.slice(step * samples, (step + 1) * samples).sort();
-    const load = Math.max(0, column[Math.min(samples - 1, Math.floor((1 - risk) * samples))] ?? 0);
-    const atMs = model.nowMs + beginOf(model.input.grid, step);
-    return { atMs, load, nodesNeeded: load / each, nodesThere: open.length, capacityThere };
+  const held = parts.map((part) => ({
+    fragment: part.at,
+    share: part.places.reduce((sum, node) => sum + model.weightOn(part, node), 0),
+  }));
+  return Array.from({ length: loads.steps }, (_, step) => {
+    const samples = new Float64Array(loads.samples);
+    loads.addSteps(held, step, samples);
+    const load = Math.max(0, samples.sort()[Math.floor((1 - policy.risk) * loads.samples)] ?? 0);
+    const nodesNeeded = (load * open.length) / capacityThere;
+    return { atMs: nowMs + beginOf(grid, step), load, nodesNeeded, nodesThere: open.length, capacityThere };
   });
 }
 

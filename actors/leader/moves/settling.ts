@@ -1,7 +1,8 @@
 // Decides how strictly placement is evened out. That is done only just after a join, drain or rebuild, and gives way
-// to operators and the planner, whose moves are uneven on purpose.
+// to operators and to the relief of full disks, whose moves are uneven on purpose.
 
 import type { Move } from "../../../src/ledger/move.js";
+import { requesters } from "../../../src/ledger/reshape.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
 import type { NodeId } from "../../../src/names/subjects.js";
 import { moveTuning } from "../tuning.js";
@@ -13,9 +14,10 @@ const isByCount = ({ cause }: Move): boolean => cause === "join" || cause === "d
 
 type Balanced = "replicas" | "primaries";
 
-/** Whether the move may have made placement uneven on purpose. */
-function isDeliberate({ cause, strategy }: Move, what: Balanced): boolean {
-  return (cause === "operator" || cause === "plan") && (what === "primaries" || strategy !== "leader-only");
+/** Whether the move may have made placement uneven for a reason that the planner's objective does not know. */
+function isDeliberate({ cause, by, strategy }: Move, what: Balanced): boolean {
+  const isForDisk = cause === "plan" && by !== requesters.load;
+  return (cause === "operator" || isForDisk) && (what === "primaries" || strategy !== "leader-only");
 }
 
 function movesSince({ moves, pastMoves }: ClusterView, sinceMs: number): Move[] {
@@ -23,8 +25,8 @@ function movesSince({ moves, pastMoves }: ClusterView, sinceMs: number): Move[] 
 }
 
 /**
- * The nodes that are being filled, or whose drain was just cancelled. Filling with `what` ends when an operator or the
- * planner takes some away.
+ * The nodes that are being filled, or whose drain was just cancelled. Filling with `what` ends when a deliberate move
+ * takes some away.
  */
 export function fillingNodes(
   { filledMs, returnedMs }: MovesMemory,

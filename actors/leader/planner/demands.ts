@@ -1,66 +1,118 @@
 // Tracks the demand that primaries report for their fragments. A primary needs a full sample interval to measure it,
 // so the last report bridges a handover, and is divided or added up after a split or merge.
 
+import { compareBytes, emptyBytes } from "../../../src/kernel/bytes.js";
 import type { PastReshape } from "../../../src/ledger/reshape.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
+import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
 import { type Demand, type MeanPrice, updatePrice } from "../../../src/load/demand.js";
 import type { FragmentId } from "../../../src/names/subjects.js";
 import type { Sessions } from "../sessions.js";
 
-export interface KnownDemand extends Omit<Demand, "groups"> {
-  /** Mean work per query, by client group. An idle group keeps its entry, because load may still be forecast for it. */
-  readonly prices: ReadonlyMap<string, MeanPrice>;
-  /** `work` in the last report, which identifies a report from before a split or merge. */
+export interface GroupDemand {
+  readonly qps: number;
+  readonly work: number;
+  /** The mean rate of the last `KnownDemand.seconds`. */
+  readonly usualQps: number;
+  /** An idle group keeps its price, because load may still be forecast for it. */
+  readonly price: MeanPrice;
+}
+
+export interface KnownDemand extends Omit<Demand, "groups" | "to"> {
+  readonly groups: ReadonlyMap<string, GroupDemand>;
+  /** For how long the fragment's keys have been observed, up to `usualSeconds`. */
+  readonly seconds: number;
+  /** `work` in the last report, which identifies a report of release 0.4 from before a split or merge. */
   readonly reportedWork: number;
 }
 
 export type Demands = Map<FragmentId, KnownDemand>;
 
+export interface Heirs {
+  /** A group's share of the child of a split, if its keys all lie on one side. */
+  sideOf(group: string, child: FragmentView): 0 | 1 | undefined;
+  onReshape(reshape: PastReshape): void;
+}
+
 /** The work per query is averaged over this period, or over `minPriceQueries` queries if that takes longer. */
 const priceSeconds = 60;
 const minPriceQueries = 1000;
-const maxPrices = 64;
+const maxGroups = 64;
+/** The first report is already an average over about this long. */
+const firstSeconds = 20;
+const usualSeconds = 300;
 
 export function updateDemands(
   demands: Demands,
   view: Pick<ClusterView, "fragments" | "pastReshapes">,
   sessions: Pick<Sessions, "status">,
   elapsedMs: number,
+  heirs?: Heirs,
 ): void {
   for (const reshape of view.pastReshapes)
-    if (reshape.outcome === "done") inherit(demands, reshape, view.fragments.has(reshape.other));
+    if (reshape.outcome === "done" && inherit(demands, reshape, view.fragments.get(reshape.other), heirs))
+      heirs?.onReshape(reshape);
   for (const id of demands.keys()) if (!view.fragments.has(id)) demands.delete(id);
-  for (const { id, primary } of view.fragments.values()) {
-    const report = sessions.status(primary, id)?.demand;
+  for (const { id, primary, to = emptyBytes } of view.fragments.values()) {
+    const [report, known] = [sessions.status(primary, id)?.demand, demands.get(id)];
     if (report === undefined) continue;
-    const known = demands.get(id);
-    const { groups, ...rates } = report;
-    const prices = updatePrices(known?.prices, groups, elapsedMs / 1000);
-    demands.set(id, { ...(known?.reportedWork === rates.work ? known : rates), prices, reportedWork: rates.work });
+    if (report.to === undefined && known?.reportedWork === report.work) continue;
+    if (compareBytes(report.to ?? to, to) === 0) demands.set(id, updated(known, report, elapsedMs / 1000));
   }
 }
 
-function inherit(demands: Demands, { kind, fragment, other, upperLoad = 0.5 }: PastReshape, hasRight: boolean): void {
+function updated(known: KnownDemand | undefined, report: Demand, elapsed: number): KnownDemand {
+  const { groups: reported, to: _to, ...rates } = report;
+  const seconds = Math.min(usualSeconds, known === undefined ? firstSeconds : known.seconds + elapsed);
+  const gain = Math.min(1, elapsed / seconds);
+  const groups = new Map<string, GroupDemand>();
+  for (const [group, { usualQps, price }] of known?.groups ?? [])
+    groups.set(group, { qps: 0, work: 0, usualQps: (1 - gain) * usualQps, price });
+  for (const [group, qps, work] of reported) {
+    const before = groups.get(group);
+    const price = updatePrice(
+      before?.price,
+      qps * elapsed,
+      work * elapsed,
+      Math.max(minPriceQueries, qps * priceSeconds),
+    );
+    groups.delete(group);
+    // A tenant may have been counted in its client group until now.
+    groups.set(group, { qps, work, usualQps: before === undefined ? qps : before.usualQps + gain * qps, price });
+  }
+  return { ...rates, groups: new Map([...groups].slice(-maxGroups)), seconds, reportedWork: rates.work };
+}
+
+/** Returns whether the split or merge was new. */
+function inherit(demands: Demands, reshape: PastReshape, child: FragmentView | undefined, heirs?: Heirs): boolean {
+  const { kind, fragment, other, upperLoad = 0.5 } = reshape;
   const [left, right] = [demands.get(fragment), demands.get(other)];
-  if (left === undefined) return;
-  if (kind === "split" && right === undefined && hasRight) {
-    const part = (share: number): KnownDemand => ({ ...left, qps: left.qps * share, work: left.work * share });
-    demands.set(fragment, part(1 - upperLoad)).set(other, part(upperLoad));
+  if (left === undefined) return false;
+  if (kind === "split" && right === undefined && child !== undefined) {
+    const shareOf = (group: string): number => heirs?.sideOf(group, child) ?? upperLoad;
+    const lower = part(left, (group) => 1 - shareOf(group), 1 - upperLoad);
+    demands.set(fragment, lower).set(other, part(left, shareOf, upperLoad));
+    return true;
   }
-  if (kind === "merge" && right !== undefined)
-    demands.set(fragment, { ...left, qps: left.qps + right.qps, work: left.work + right.work });
+  if (kind !== "merge" || right === undefined) return false;
+  const groups = new Map(left.groups);
+  for (const [group, one] of right.groups) {
+    const { qps = 0, work = 0, usualQps = 0 } = groups.get(group) ?? {};
+    groups.set(group, { ...one, qps: qps + one.qps, work: work + one.work, usualQps: usualQps + one.usualQps });
+  }
+  demands.set(fragment, { ...left, qps: left.qps + right.qps, work: left.work + right.work, groups });
+  demands.delete(other);
+  return true;
 }
 
-function updatePrices(
-  before: KnownDemand["prices"] | undefined,
-  groups: Demand["groups"],
-  seconds: number,
-): KnownDemand["prices"] {
-  const prices = new Map(before);
-  for (const [group, qps, work] of groups) {
-    const window = Math.max(minPriceQueries, qps * priceSeconds);
-    prices.delete(group);
-    prices.set(group, updatePrice(before?.get(group), qps * seconds, work * seconds, window));
+/** `restShare` applies to the load that no group accounts for. */
+function part(whole: KnownDemand, shareOf: (group: string) => number, restShare: number): KnownDemand {
+  let [qps, work] = [restShare * whole.qps, restShare * whole.work];
+  const groups = new Map<string, GroupDemand>();
+  for (const [group, one] of whole.groups) {
+    const share = shareOf(group);
+    groups.set(group, { ...one, qps: share * one.qps, work: share * one.work, usualQps: share * one.usualQps });
+    qps += (share - restShare) * one.qps;
+    work += (share - restShare) * one.work;
   }
-  return prices.size > maxPrices ? new Map([...prices].slice(-maxPrices)) : prices;
+  return { ...whole, qps: Math.max(0, qps), work: Math.max(0, work), groups };
 }

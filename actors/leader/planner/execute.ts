@@ -2,6 +2,7 @@
 // Actions that the view no longer allows are skipped and left to the next round.
 
 import { limits } from "../../../src/config/limits.js";
+import { medianIndex } from "../../../src/forecast/quantiles.js";
 import type { Context } from "../../../src/kernel/context.js";
 import { isReshaping, replicaOn } from "../../../src/ledger/fold.js";
 import type { Move } from "../../../src/ledger/move.js";
@@ -10,25 +11,53 @@ import type { FragmentView } from "../../../src/ledger/view.js";
 import type { NodeId } from "../../../src/names/subjects.js";
 import { wantedReplicas } from "../../../src/placement/repair.js";
 import type { Action } from "../../../src/plan/action.js";
-import type { Plan } from "../../../src/plan/plan.js";
+import { present } from "../../../src/plan/periods.js";
 import { DiskRoom } from "../disk-room.js";
 import type { Draft } from "../draft.js";
 import { startOf } from "../moves/commands.js";
-import { mergeFragments, splitFragment } from "../reshape.js";
-import type { LeaderState } from "../state.js";
+import { mergeFragments, splitAt } from "../reshape.js";
+import type { LeaderState, Round } from "../state.js";
+import type { CutOrder } from "./cutter.js";
+import { largestOn } from "./input.js";
+import { rangesOfGroup } from "./surveys.js";
 
 /** The requester recorded for the planner's actions. */
-export const plannerName = requesters.load;
+const plannerName = requesters.load;
 
-export function beginActions(state: LeaderState, draft: Draft, plan: Plan, context: Context): void {
-  for (const action of plan.actions) {
-    if (action.startMs > context.wallMs) continue;
+/** A group with this share of a fragment's peak determines where it is cut. */
+const dominantShare = 0.5;
+/** Under a present overload, the rows are read for a survey only if that takes at most this long. */
+const quickSurveyMs = 2000;
+
+export function beginActions(state: LeaderState, draft: Draft, round: Round, context: Context): void {
+  for (const action of round.plan.actions) {
+    if (action.startMs > context.wallMs || action.piece !== undefined) continue;
     if (draft.view.moves.size >= limits.movesUnderWay) return;
-    beginAction(state, draft, action, context);
+    beginAction(state, draft, round, action, context);
+  }
+  for (const { kind, fragment: id } of round.plan.findings) {
+    const fragment = kind === "cannotSplit" ? draft.view.fragments.get(id) : undefined;
+    if (fragment !== undefined) state.planner.cutter.recheck(fragment, round.policy, context.nowMs);
   }
 }
 
-function beginAction(state: LeaderState, draft: Draft, action: Action, context: Context): void {
+/** Starts the next splits of the fragments that are being cut. Returns whether a cut has ended. */
+export function advanceCuts(state: LeaderState, draft: Draft, { nowMs, wallMs }: Context): boolean {
+  return state.planner.cutter.advance({
+    nowMs,
+    get view() {
+      return draft.view;
+    },
+    split(fragment, at) {
+      const started = splitAt(state, draft, fragment, at, plannerName, wallMs);
+      if (!started.ok) return started.fault.code === "OVERLOADED" ? "later" : undefined;
+      for (const event of started.value) draft.emit(event);
+      return draft.view.splits.get(fragment.id)?.child;
+    },
+  });
+}
+
+function beginAction(state: LeaderState, draft: Draft, round: Round, action: Action, context: Context): void {
   const { view } = draft;
   const fragment = view.fragments.get(action.fragment);
   if (fragment === undefined || view.moving.has(fragment.id) || isReshaping(view, fragment.id)) return;
@@ -37,9 +66,22 @@ function beginAction(state: LeaderState, draft: Draft, action: Action, context: 
   times.set(fragment.id, context.wallMs);
   switch (action.kind) {
     case "split":
-    case "merge":
-      reshape(state, draft, fragment, action, context);
+      state.planner.cutter.start(fragment, cutOrderOf(state, round, fragment, action), context.nowMs);
       return;
+    case "merge": {
+      const table = view.tables.get(fragment.table)?.name ?? "";
+      const request = {
+        kind: "mergeFragments",
+        table,
+        left: fragment.id,
+        right: action.right,
+        by: plannerName,
+      } as const;
+      // The next round replaces a merge that is rejected.
+      const begun = mergeFragments(state, draft, request, context.wallMs);
+      for (const event of begun.ok ? begun.value : []) draft.emit(event);
+      return;
+    }
     case "addReplica":
       if (action.count > fragment.replicas.length && action.count <= limits.replicas)
         draft.emit({
@@ -55,7 +97,7 @@ function beginAction(state: LeaderState, draft: Draft, action: Action, context: 
       const { strategy, to, from, role, why, deadlineMs } = action;
       const held = replicaOn(fragment, to);
       if (strategy === "leader-only" ? held?.state !== "ready" : held !== undefined) return;
-      if (replicaOn(fragment, from) === undefined || (role && fragment.primary !== from)) return;
+      if (replicaOn(fragment, from) === undefined || (strategy === "leader-only" && fragment.primary !== from)) return;
       if (strategy !== "leader-only" && !new DiskRoom(state, draft).fits(to, fragment, "planned", from)) return;
       const move: Move = {
         id: view.nextMove,
@@ -89,24 +131,27 @@ function removeSpare({ sessions }: LeaderState, draft: Draft, fragment: Fragment
   sessions.get(node)?.statuses.delete(id);
 }
 
-/** Uses the same validation as an operator's request, and ignores a rejection. */
-function reshape(
-  state: LeaderState,
-  draft: Draft,
-  { id, table: owner }: FragmentView,
-  action: Extract<Action, { kind: "split" | "merge" }>,
-  { wallMs }: Context,
-): void {
-  const table = draft.view.tables.get(owner)?.name ?? "";
-  const { kind } = action;
-  const begun =
-    kind === "split"
-      ? splitFragment(state, draft, { kind: "splitFragment", table, fragment: id, by: plannerName }, wallMs)
-      : mergeFragments(
-          state,
-          draft,
-          { kind: "mergeFragments", table, left: id, right: action.right, by: plannerName },
-          wallMs,
-        );
-  if (begun.ok) for (const event of begun.value) draft.emit(event);
+/** Cuts within the tenant that causes most of the peak, because other keys may have most of the samples. */
+function cutOrderOf(
+  { planner, tail, hash }: LeaderState,
+  { model, policy, workload, declarations }: Round,
+  { id, table }: FragmentView,
+  { pieces = 2 }: Extract<Action, { kind: "split" }>,
+): CutOrder {
+  const part = model.partOf(id);
+  const [now, peak] = part === undefined ? [0, 0] : [model.meanOf(part, present), model.peakOf(part)];
+  const isPresent = now > dominantShare * peak;
+  const isSmall = (1000 * (part?.bytes ?? 0)) / policy.prices.copyBytesPerSecond <= quickSurveyMs;
+  const order = { pieces, isPresent, readsRows: !isPresent || isSmall, ranges: undefined, positions: [] };
+  const minLoad = dominantShare * (isPresent ? now : peak);
+  const declared = isPresent ? undefined : largestOn(declarations, id)?.parts.get(id);
+  if (declared !== undefined && declared.load > minLoad)
+    return { ...order, ranges: declared.ranges, positions: declared.positions };
+  const measured = [...(planner.demands.get(id)?.groups ?? [])].map(([group, { qps }]) => ({ group, qps }));
+  const forecast = [...planner.slotMs.keys()]
+    .flatMap((horizon) => (isPresent ? [] : planner.forecastCache.of([id], horizon)))
+    .map(({ news }) => ({ group: news.group, qps: news.max[medianIndex] ?? 0 }));
+  const { group = "" } =
+    [...measured, ...forecast].find((one) => one.qps * workload.weight(id, one.group) > minLoad) ?? {};
+  return { ...order, ranges: rangesOfGroup(tail.view.tables.get(table), group, hash) };
 }

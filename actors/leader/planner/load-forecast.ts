@@ -3,6 +3,7 @@
 //   reactively (I12).
 // - Forecasts are in queries per second. With a `Workload`, each series is weighted by its work per query, and the
 //   current load comes from heartbeats, which need no forecaster.
+// - Declared load is added exactly once, whether or not its series is trusted. The forecaster's estimate of it is not used.
 // - Means and tails are computed from quantiles. Sample paths are drawn only on demand.
 
 import type { Policy } from "../../../src/config/policy.js";
@@ -12,9 +13,11 @@ import { highIndex, quantileCount } from "../../../src/forecast/quantiles.js";
 import { pathCount } from "../../../src/forecast/ranks.js";
 import type { FragmentId } from "../../../src/names/subjects.js";
 import type { Grid, Loads } from "../../../src/plan/loads.js";
+import { beginOf } from "../../../src/plan/price.js";
 import type { RecordNews, SeriesNews } from "../../../src/protocol/forecast.js";
 import { type CachedForecast, type ForecastCache, pathsOf } from "../../forecaster/forecast-cache.js";
 import { type Correction, corrected, noCorrection } from "./correction.js";
+import { type Declaration, declaredOn, isDuring } from "./declarations.js";
 import type { Workload } from "./workload.js";
 
 const short = horizonNames.indexOf("short");
@@ -25,31 +28,64 @@ export interface Steps extends Grid {
   readonly slots: readonly { readonly horizon: number; readonly slot: number }[];
 }
 
-/** The slots of the short horizon, then those of the long one, from now to the policy's horizon. */
-export function stepsAt(wallMs: number, slotMs: readonly number[], { horizonMs }: Policy): Steps {
+const maxEdges = 16;
+
+/**
+ * The slots of the short horizon, then those of the long one, from now to the policy's horizon. They are divided at the
+ * first of `edgesMs`, which are wall-clock times.
+ */
+export function stepsAt(
+  wallMs: number,
+  slotMs: readonly number[],
+  { horizonMs }: Policy,
+  edgesMs: readonly number[] = [],
+): Steps {
   const endsMs: number[] = [];
   const slots: { horizon: number; slot: number }[] = [];
+  const ahead = [...new Set(edgesMs)].map((atMs) => atMs - wallMs).filter((afterMs) => afterMs > 0);
+  const edges = ahead.sort((a, b) => a - b).slice(0, maxEdges);
   for (const horizon of [short, long]) {
     const lengthMs = slotMs[horizon] ?? 0;
     if (lengthMs <= 0) continue;
     const first = Math.floor(wallMs / lengthMs);
     for (let slot = first; slot < first + horizonSteps; slot++) {
-      const endMs = (slot + 1) * lengthMs - wallMs;
-      const isFirst = endsMs.length === 0;
-      if (endMs <= (endsMs.at(-1) ?? 0) || (!isFirst && endMs - lengthMs > horizonMs)) continue;
-      endsMs.push(endMs);
-      slots.push({ horizon, slot });
+      const [beginMs, endMs] = [endsMs.at(-1) ?? 0, (slot + 1) * lengthMs - wallMs];
+      if (endMs <= beginMs || (beginMs > 0 && endMs - lengthMs > horizonMs)) continue;
+      for (const atMs of [...edges.filter((edge) => edge > beginMs && edge < endMs), endMs]) {
+        endsMs.push(atMs);
+        slots.push({ horizon, slot });
+      }
     }
   }
   return { endsMs, slots };
 }
 
-/** One series of a fragment, with its trusted forecasts. */
+/** The part of a forecast that stands for a step. */
+interface Reading extends Correction {
+  readonly posted: CachedForecast;
+  readonly row: number;
+}
+
+/** One series of a fragment. */
 interface Line {
   readonly now: number;
-  readonly forecasts: readonly (CachedForecast | undefined)[];
-  /** Returns the adjustment of a slot's forecast for the work per query and, in the short horizon, the current load. */
-  readonly correct: (horizon: number, slot: number) => Correction;
+  /** By step. Where it is undefined, the current load is used. Empty if the series is not trusted. */
+  readonly readings: readonly (Reading | undefined)[];
+}
+
+interface FragmentLines {
+  readonly lines: readonly Line[];
+  /** The declared load now and in each step. */
+  readonly declaredNow: number;
+  readonly declared: readonly number[];
+}
+
+/** What a leader knows beside the forecasts. */
+export interface Knowledge {
+  readonly workload?: Workload;
+  readonly declarations?: readonly Declaration[];
+  /** False for a forecast from before its fragment's last split or merge. */
+  readonly describes?: (posted: CachedForecast) => boolean;
 }
 
 interface Distrust {
@@ -90,44 +126,62 @@ export function buildLoadForecast(
   wallMs: number,
   policy: Policy,
   seenMs = 0,
-  workload: Workload | undefined = undefined,
+  { workload, declarations = [], describes = () => true }: Knowledge = {},
 ): LoadForecast {
   const doubted: UntrustedSeries[] = [];
   let series = 0;
-  const lines = fragments.map((fragment) => {
+  const spansMs = steps.endsMs.map((endMs, step) => [wallMs + beginOf(steps, step), wallMs + endMs] as const);
+  const all = fragments.map((fragment): FragmentLines => {
+    const own = declarations.filter(({ parts }) => parts.has(fragment));
     const longForecasts = new Map(forecastCache.of([fragment], long).map((posted) => [posted.news.group, posted]));
-    return forecastCache.of([fragment], short).flatMap((posted): Line[] => {
-      const age = slotsSince(posted.news, slotMs[short] ?? 1, wallMs);
+    const lines = forecastCache.of([fragment], short).flatMap((posted): Line[] => {
+      const { news } = posted;
+      const age = slotsSince(news, slotMs[short] ?? 1, wallMs);
       if (age > forgottenSlots) return [];
       series++;
-      const now = lastSeen(posted.news.recent);
-      const weight = workload?.weight(fragment, posted.news.group) ?? 1;
-      const distrust = distrustOf(posted.news, age, policy);
-      if (distrust !== undefined) {
-        if (doubted.length < maxUntrusted) doubted.push({ fragment, group: posted.news.group, ...distrust });
-        return [constantLine(now * weight)];
-      }
-      const far = longForecasts.get(posted.news.group);
+      const [now, weight] = [lastSeen(news.recent), workload?.weight(fragment, news.group) ?? 1];
+      const distrust = distrustOf(news, age, policy);
+      if (distrust !== undefined && doubted.length < maxUntrusted)
+        doubted.push({ fragment, group: news.group, ...distrust });
+      if (distrust !== undefined || !describes(posted)) return [{ now: now * weight, readings: [] }];
+      const far = longForecasts.get(news.group);
       const isFar =
         far !== undefined &&
+        describes(far) &&
         distrustOf(far.news, slotsSince(far.news, slotMs[long] ?? 1, wallMs), policy) === undefined;
-      const forecasts: (CachedForecast | undefined)[] = [];
-      forecasts[short] = posted;
-      forecasts[long] = isFar ? far : undefined;
-      const correction = correctionOf(posted.news, now, seenMs / (slotMs[short] ?? 1));
-      const correct: Line["correct"] = (horizon, slot) => {
+      const correction = correctionOf(news, now, seenMs / (slotMs[short] ?? 1));
+      let last: Reading | undefined;
+      const readings = steps.slots.map(({ horizon, slot }) => {
+        const source = horizon === short ? posted : isFar ? far : undefined;
+        // A slot with declared load contains the forecaster's estimate of it, so the slot before stands in.
+        if (source !== undefined && isDeclaredIn(source.news, declarations, slot, slotMs[horizon] ?? 0)) return last;
         const { factor, more } = horizon === short ? correction(slot) : noCorrection;
-        return { factor: factor * weight, more: more * weight };
-      };
-      return [{ now: now * weight, forecasts, correct }];
+        last = source && {
+          posted: source,
+          row: rowOf(source.news, slot),
+          factor: factor * weight,
+          more: more * weight,
+        };
+        return last;
+      });
+      return [{ now: now * weight, readings }];
     });
+    return {
+      lines: withMeasuredLoad(lines, workload?.load(fragment)),
+      declaredNow: declaredOn(own, fragment, wallMs, wallMs + 1),
+      declared: own.length === 0 ? [] : spansMs.map(([fromMs, toMs]) => declaredOn(own, fragment, fromMs, toMs)),
+    };
   });
-  const current = fragments.map((fragment, at) => withMeasuredLoad(lines[at] ?? [], workload?.load(fragment)));
-  return { loads: loadsOf(current, steps), series, doubted, nowTotal: currentLoad(current.flat()) };
+  const nowTotal = all.reduce((sum, { lines }) => sum + currentLoad(lines), 0);
+  return { loads: loadsOf(all, steps.slots.length), series, doubted, nowTotal };
 }
 
-function constantLine(now: number): Line {
-  return { now, forecasts: [], correct: () => noCorrection };
+function isDeclaredIn({ profiles }: SeriesNews, declarations: readonly Declaration[], slot: number, slotMs: number) {
+  return profiles.some(({ name }) => {
+    const declaration = declarations.find(({ profile }) => profile.name === name);
+    // The forecast may still contain a profile that has been removed, or whose window has just ended.
+    return declaration === undefined || isDuring(declaration, slot * slotMs, (slot + 1) * slotMs);
+  });
 }
 
 function currentLoad(lines: readonly Line[]): number {
@@ -138,7 +192,7 @@ function currentLoad(lines: readonly Line[]): number {
 function withMeasuredLoad(lines: readonly Line[], measured: number | undefined): readonly Line[] {
   if (measured === undefined) return lines;
   const total = currentLoad(lines);
-  if (total === 0) return [...lines, constantLine(measured)];
+  if (total === 0) return [...lines, { now: measured, readings: [] }];
   return lines.map((line) => ({ ...line, now: (line.now * measured) / total }));
 }
 
@@ -191,56 +245,42 @@ function lastSeen(recent: Float32Array): number {
   return 0;
 }
 
-function loadsOf(lines: readonly (readonly Line[])[], { slots }: Steps): Loads {
-  const steps = slots.length;
-  const nowOf = (at: number): number => currentLoad(lines[at] ?? []);
+function loadsOf(all: readonly FragmentLines[], steps: number): Loads {
+  const linesOf = (at: number): readonly Line[] => all[at]?.lines ?? [];
+  /** The part of a step's load that is certain. Declared load that has arrived is already in the current load. */
+  const certainOf = (at: number, step: number): number => {
+    const { declaredNow = 0, declared = [] } = all[at] ?? {};
+    const constant = linesOf(at).reduce((sum, { now, readings }) => sum + (readings[step] ? 0 : now), 0);
+    return Math.max(0, constant - declaredNow) + (declared[step] ?? 0);
+  };
   return {
     steps,
     samples: pathCount,
-    now: nowOf,
-    isForecast(at) {
-      const forecastLoad = (lines[at] ?? []).reduce(
-        (sum, { now, forecasts }) => sum + (forecasts[short] === undefined ? 0 : now),
-        0,
-      );
-      return forecastLoad * 2 >= nowOf(at);
-    },
-    draw(at, into) {
-      into.fill(0);
-      for (const { now, forecasts, correct } of lines[at] ?? [])
-        slots.forEach(({ horizon, slot }, step) => {
-          const posted = forecasts[horizon];
-          if (posted === undefined)
-            for (let p = 0; p < pathCount; p++) into[step * pathCount + p] = (into[step * pathCount + p] ?? 0) + now;
-          else addTo(into, step * pathCount, posted, slot, 1, correct(horizon, slot));
-        });
-    },
-    addStep(at, step, share, into) {
-      const { horizon, slot } = slots[step] ?? { horizon: short, slot: 0 };
-      for (const { now, forecasts, correct } of lines[at] ?? []) {
-        const posted = forecasts[horizon];
-        if (posted === undefined)
-          for (let path = 0; path < pathCount; path++) into[path] = (into[path] ?? 0) + share * now;
-        else addTo(into, 0, posted, slot, share, correct(horizon, slot));
+    now: (at) => currentLoad(linesOf(at)),
+    isForecast: (at) =>
+      2 * currentLoad(linesOf(at).filter(({ readings }) => readings.length > 0)) >= currentLoad(linesOf(at)),
+    addSteps(held, step, into) {
+      let certain = 0;
+      for (const { fragment, share } of held) {
+        certain += share * certainOf(fragment, step);
+        for (const { readings } of linesOf(fragment)) addTo(into, readings[step], share);
       }
+      for (let path = 0; path < pathCount; path++) into[path] = (into[path] ?? 0) + certain;
     },
     summarise(at, tail, mean, upper) {
       const weights = weightsFor(tail);
-      mean.fill(0);
-      upper.fill(0);
-      for (const { now, forecasts, correct } of lines[at] ?? [])
-        slots.forEach(({ horizon, slot }, step) => {
-          const posted = forecasts[horizon];
-          let [middle, high] = [now, now];
-          if (posted !== undefined) {
-            const row = rowOf(posted.news, slot) * quantileCount;
-            const { factor, more } = correct(horizon, slot);
-            middle = factor * dot(posted.news.steps, row, weights.mean) + more;
-            high = factor * dot(posted.news.steps, row, weights.upper) + more;
-          }
-          mean[step] = (mean[step] ?? 0) + middle;
-          upper[step] = (upper[step] ?? 0) + high;
-        });
+      for (let step = 0; step < steps; step++) {
+        let middle = certainOf(at, step);
+        let high = middle;
+        for (const { readings } of linesOf(at)) {
+          const reading = readings[step];
+          if (reading === undefined) continue;
+          const { posted, row, factor, more } = reading;
+          middle += factor * dot(posted.news.steps, row * quantileCount, weights.mean) + more;
+          high += factor * dot(posted.news.steps, row * quantileCount, weights.upper) + more;
+        }
+        [mean[step], upper[step]] = [middle, high];
+      }
     },
   };
 }
@@ -250,18 +290,12 @@ function rowOf({ origin }: SeriesNews, slot: number): number {
   return Math.min(horizonSteps - 1, Math.max(0, slot - origin - 1));
 }
 
-function addTo(
-  into: Float32Array | Float64Array,
-  from: number,
-  posted: CachedForecast,
-  slot: number,
-  share: number,
-  { factor, more }: Correction,
-): void {
+function addTo(into: Float64Array, reading: Reading | undefined, share: number): void {
+  if (reading === undefined) return;
+  const { posted, row, factor, more } = reading;
   const { steps, values } = pathsOf(posted);
-  const row = rowOf(posted.news, slot);
   for (let path = 0; path < pathCount; path++)
-    into[from + path] = (into[from + path] ?? 0) + share * (factor * (values[path * steps + row] ?? 0) + more);
+    into[path] = (into[path] ?? 0) + share * (factor * (values[path * steps + row] ?? 0) + more);
 }
 
 interface Weights {

@@ -41,5 +41,5 @@ function forecastCourses({ planner }: LeaderState, fragments: readonly FragmentI
   const reaching = planner.slotMs.findIndex((slotMs) => aheadMs < slotMs * (horizonSteps - 1));
   return planner.forecastCache
     .of(fragments, reaching < 0 ? planner.slotMs.length - 1 : reaching)
-    .map(({ news }) => courseOf(news, planner.demands.get(news.fragment)?.prices.get(news.group)?.workPerQuery));
+    .map(({ news }) => courseOf(news, planner.demands.get(news.fragment)?.groups.get(news.group)?.price.workPerQuery));
 }

@@ -1,29 +1,32 @@
-// Converts measured work and capacity to the planner's unit: the work of the cluster's average query, including that
-// of followers. Node loads then add up to the cluster's queries per second, and plans can be read in that unit.
+// Converts demand and capacity to the planner's unit. With measured capacities, that is the work of the cluster's
+// average query, including that of followers. Node loads then add up to the cluster's queries per second, and plans can
+// be read in that unit. With capacities that are configured in queries per second, every query weighs the same.
 
 import type { ClusterView } from "../../../src/ledger/view.js";
-import type { NodeCapacity } from "../../../src/load/capacity-report.js";
+import { isShedding, type NodeCapacity } from "../../../src/load/capacity-report.js";
 import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
 import { pooledCapacities } from "../../../src/plan/capacities.js";
 import type { Demands } from "./demands.js";
 
 export interface Workload {
+  readonly isMeasured: boolean;
   /** Undefined if the fragment's primary has not reported it. */
   load(fragment: FragmentId): number | undefined;
-  /** The load that one query per second of the group causes. */
-  weight(fragment: FragmentId, group: string): number;
+  /** The load that one query per second of the group causes, if a query is at least `minWork`. */
+  weight(fragment: FragmentId, group: string, minWork?: number): number;
   /** The node's capacity, or 0 if it is unknown. */
   capacity(node: NodeId): number;
 }
 
-/** Returns undefined if all capacities are in queries per second. Every query then weighs the same. */
 export function workloadOf(
   { fragments }: ClusterView,
   demands: Demands,
   reports: ReadonlyMap<NodeId, NodeCapacity>,
-): Workload | undefined {
+): Workload {
   const capacities = pooledCapacities(reports);
-  if (capacities.size === 0) return undefined;
+  const configured = (node: NodeId): number => reports.get(node)?.capacityQps ?? 0;
+  if (capacities.size === 0)
+    return { isMeasured: false, load: (fragment) => demands.get(fragment)?.qps, weight: () => 1, capacity: configured };
   // The totals start at one get per second, so that the unit is defined for an idle cluster too.
   const total = { qps: 1, work: 1, followerWork: 0 };
   for (const [id, { qps, work, followerShare }] of demands) {
@@ -34,14 +37,24 @@ export function workloadOf(
   const meanPrice = total.work / total.qps;
   const unit = (total.work + total.followerWork) / total.qps;
   return {
+    isMeasured: true,
     load(fragment) {
       const demand = demands.get(fragment);
       return demand === undefined ? undefined : demand.work / unit;
     },
-    weight: (fragment, group) => (demands.get(fragment)?.prices.get(group)?.workPerQuery ?? meanPrice) / unit,
+    weight: (fragment, group, minWork = 0) =>
+      Math.max(minWork, demands.get(fragment)?.groups.get(group)?.price.workPerQuery ?? meanPrice) / unit,
     capacity(node) {
       const work = capacities.get(node);
-      return work === undefined ? (reports.get(node)?.capacityQps ?? 0) : work / unit;
+      return work === undefined ? configured(node) : Math.min(work, provenWork(reports.get(node))) / unit;
     },
   };
+}
+
+/** A node that sheds requests for lack of its own CPU or disk can do no more than it has just served. */
+function provenWork(report: NodeCapacity | undefined): number {
+  const { bottleneck, shedQps = 0 } = report?.pressure ?? {};
+  if (report === undefined || !isShedding(report) || (bottleneck !== "cpu" && bottleneck !== "disk")) return Infinity;
+  const served = (report.work ?? 0) * (1 - shedQps / report.qps);
+  return served > 0 ? served : Infinity;
 }

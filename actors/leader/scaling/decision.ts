@@ -11,6 +11,7 @@ import type { HealthVerdict } from "../../../src/health/report.js";
 import { isTroubled } from "../../../src/health/verdict.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
+import { isShedding } from "../../../src/load/capacity-report.js";
 import { wantedReplicas } from "../../../src/placement/repair.js";
 import { capacityUncertainty } from "../../../src/plan/capacities.js";
 import { nodesFor, withinBounds } from "../../../src/scaling/conditions.js";
@@ -21,7 +22,7 @@ import { defaultTargetOptions, targetNodes } from "../../../src/scaling/target.j
 import { capacityReports } from "../capacity.js";
 import type { LeaderState } from "../state.js";
 import { storageFloor } from "../storage.js";
-import { isSaturated, isShedding, newNodeCapacity, recordLoad, totalLoad, unitOf, withoutExcess } from "./load.js";
+import { isSaturated, newNodeCapacity, recordLoad, totalLoad, unitOf, withoutExcess } from "./load.js";
 import type { ScalingAnswer, ScalingMemory } from "./memory.js";
 import { nodesUnderSaturation } from "./saturation.js";
 import { byController, type Facts, firstFillMs, type Inputs } from "./sizing.js";

@@ -4,8 +4,7 @@
 import { limits } from "../../../src/config/limits.js";
 import type { NodeCapacity } from "../../../src/load/capacity-report.js";
 import { updatePrice } from "../../../src/load/demand.js";
-import { maxShedShare } from "../../../src/load/saturation.js";
-import { loadModelOf } from "../../../src/plan/plan.js";
+import { present } from "../../../src/plan/periods.js";
 import type { LeaderState } from "../state.js";
 import type { ScalingMemory } from "./memory.js";
 
@@ -27,10 +26,6 @@ export function totalLoad(reports: readonly NodeCapacity[], unit: LoadUnit): num
 
 export function isSaturated({ pressure }: NodeCapacity): boolean {
   return (pressure?.saturatedMs ?? 0) > 0;
-}
-
-export function isShedding({ pressure, qps }: NodeCapacity): boolean {
-  return (pressure?.shedQps ?? 0) > maxShedShare * qps;
 }
 
 /**
@@ -70,6 +65,6 @@ export function newNodeCapacity(state: LeaderState, reports: readonly NodeCapaci
 /** Total node load divided by the query rate. It exceeds 1 because followers apply writes. */
 function followerOverhead({ planner: { last } }: LeaderState): number {
   if (last === undefined || last.loadForecast.nowTotal <= 0) return 1;
-  const nodeLoad = loadModelOf(last.input, last.policy).now.reduce((sum, load) => sum + load, 0);
+  const nodeLoad = last.model.nodes.reduce((sum, _, node) => sum + last.model.loadOn(node, present), 0);
   return Math.min(limits.replicas, Math.max(1, nodeLoad / last.loadForecast.nowTotal));
 }

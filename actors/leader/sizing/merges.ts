@@ -5,18 +5,18 @@
 
 import { splitThresholds } from "../../../src/config/policy.js";
 import { requesters } from "../../../src/ledger/reshape.js";
-import { capacityOf } from "../capacity.js";
+import { peakKeptMs } from "../../../src/plan/peaks.js";
 import { mergeFragments } from "../reshape.js";
 import { moveTuning, sizingTuning } from "../tuning.js";
 import { attempt, attemptMove, awaitsWrites, isBusy, mayMove, nodesOf, type Sized, type SizingRound } from "./round.js";
 
-const { smallShare, loadSplitKeptMs, maxConcurrentMerges, nextMoveMs } = sizingTuning;
+const { smallShare, maxConcurrentMerges, nextMoveMs } = sizingTuning;
 
 export function mergeSmall(round: SizingRound, left: Sized, right: Sized): void {
   const { state, draft, context, policy } = round;
   const { memory, fragment, table } = right;
   memory.smallSinceMs = isMergeable(round, left, right) ? (memory.smallSinceMs ?? context.nowMs) : undefined;
-  const waitMs = Math.max(policy.splitCoolDownMs, fragment.splitCause === "load" ? loadSplitKeptMs : 0);
+  const waitMs = Math.max(policy.splitCoolDownMs, fragment.splitCause === "load" ? peakKeptMs(policy) : 0);
   if (memory.smallSinceMs === undefined || context.nowMs - memory.smallSinceMs < waitMs) return;
   if (draft.view.merges.size >= maxConcurrentMerges || isBusy(round, left) || isBusy(round, right)) return;
   const request = { table: table.name, left: left.fragment.id, right: fragment.id, by: requesters.size };
@@ -36,14 +36,12 @@ function isMergeable(round: SizingRound, left: Sized, right: Sized): boolean {
   );
 }
 
-/** The share of its primary's capacity that the fragment uses; 0 if that is not measured. */
-function loadShareOf({ state }: SizingRound, { fragment: { id, primary }, status }: Sized): number {
-  const { work = 0, qps = 0 } = status.demand ?? state.planner.demands.get(id) ?? {};
-  const capacityWork = state.sessions.get(primary)?.power?.capacityWork;
-  const [load, capacity] = capacityWork
-    ? [work, capacityWork / state.config.partitions]
-    : [qps, capacityOf(state, primary)];
-  return capacity > 0 ? load / capacity : 0;
+/** The highest share of its primary's capacity that the planner expects the fragment to use; 0 without a plan. */
+function loadShareOf({ state }: SizingRound, { fragment }: Sized): number {
+  const model = state.planner.last?.model;
+  const part = model?.partOf(fragment.id);
+  if (model === undefined || part === undefined) return 0;
+  return model.peakOf(part) / (model.capacityOf(part.places[0] ?? -1) || Infinity);
 }
 
 function onlyOn(one: Sized, other: Sized): string[] {

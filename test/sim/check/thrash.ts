@@ -1,5 +1,6 @@
 // Measures the planner's moves and checks that it does not thrash.
-// - No fragment moves twice within the cool-down, even across leaders, unless a wall clock jumps forward.
+// - No fragment moves twice within the cool-down, even across leaders, unless a wall clock jumps forward or
+//   the move is to stop shedding.
 // - A round moves at most the policy's share of the data, plus a margin because reported sizes are a heartbeat old.
 
 import type { CheckResult } from "../../../scripts/lab/consistency/history.js";
@@ -10,6 +11,7 @@ import type { Move } from "../../../src/ledger/move.js";
 import { decodeLedgerRecord } from "../../../src/ledger/record.js";
 import type { ClusterView } from "../../../src/ledger/view.js";
 import { streams } from "../../../src/names/subjects.js";
+import { waivedText } from "../../../src/plan/explain.js";
 import type { World } from "../world.js";
 
 /** What a planner did in one run. */
@@ -78,11 +80,11 @@ export class ThrashMeter {
     };
   }
 
-  private note(view: ClusterView, { fragment, from, to, strategy, startedMs }: Move, stream: string): void {
+  private note(view: ClusterView, { fragment, from, to, strategy, startedMs, why }: Move, stream: string): void {
     this.counts.moves++;
     const agoMs = startedMs - (this.lastMs.get(fragment) ?? Number.NEGATIVE_INFINITY);
     this.lastMs.set(fragment, startedMs);
-    if (agoMs < this.coolDownMs * clockShare) {
+    if (agoMs < this.coolDownMs * clockShare && !why.includes(waivedText)) {
       this.counts.hasty++;
       if (!this.clocksJump)
         this.violations.push(

@@ -32,7 +32,7 @@ describe("work accounting", () => {
     );
   });
 
-  it("includes follower reads in a fragment's demand, and follows a step within one sample", () => {
+  it("includes follower reads in a fragment's demand", () => {
     const counter = createCounter();
     const cell = counter.cell(16, 1, "shop");
     addTo(cell, get, 0, 0, 100);
@@ -42,7 +42,19 @@ describe("work accounting", () => {
     const meter = new DemandMeter();
     const expected = { qps: 0.4, work: 40, spreadShare: 0.75, followerShare: 0.1, groups: [["shop", 0.4, 40]] };
     assert.deepEqual(meter.note(counter.take(), 10_000, 3), expected);
-    assert.ok(meter.note([], 10_000, 3).work < 1);
+  });
+
+  it("follows a step within one sample, but not the chance variation of a few requests", () => {
+    const rateAfter = (...counts: readonly number[]): number => {
+      const [meter, counter] = [new DemandMeter(), createCounter()];
+      const rates = counts.map((count) => {
+        for (let left = count; left > 0; left--) addTo(counter.cell(16, 1, "shop"), get, 0, 0, 1);
+        return meter.note(counter.take(), 10_000, 1).qps;
+      });
+      return Math.round(10 * (rates.at(-1) ?? 0));
+    };
+    assert.deepEqual([rateAfter(100, 100, 0), rateAfter(100, 100, 600)], [1, 594]);
+    assert.deepEqual([rateAfter(4, 4, 4, 4, 1), rateAfter(4, 4, 4, 4, 7)], [3, 5]);
   });
 
   it("does not let one expensive query reprice a forecast", () => {

@@ -32,7 +32,7 @@ describe("a fragment's key samples", () => {
   it("estimate the load above a split key once there are enough samples", () => {
     const share = shareFrom(asked(200, 0).sample(), key(30)) ?? -1;
     assert.ok(share > 0.55 && share < 0.85, `${share}`);
-    assert.equal(shareFrom(asked(1, 0).sample(), key(30)), undefined);
+    assert.equal(shareFrom(asked(0, 50).sample(), key(30)), undefined);
   });
 
   it("are divided between the halves of a split", () => {

@@ -2,8 +2,8 @@
 
 import { strict as assert } from "node:assert";
 import { advise } from "../../../src/plan/advise.js";
-import type { PlanNode } from "../../../src/plan/load-model.js";
-import { loadModelOf } from "../../../src/plan/plan.js";
+import type { PlanNode } from "../../../src/plan/input.js";
+import { LoadModel } from "../../../src/plan/load-model.js";
 import { type CaseFragment, gridOf, loadsOf, nodesOf, planFragment, policyOf } from "./cases.js";
 
 const minuteMs = 60_000;
@@ -13,8 +13,7 @@ const policy = policyOf();
 function adviceFor(nodes: readonly PlanNode[], fragments: readonly CaseFragment[], given = policy) {
   const loads = loadsOf(fragments, grid, 0);
   return advise(
-    loadModelOf({ nowMs: 0, grid, nodes, fragments: fragments.map(planFragment), moves: [], loads }, given),
-    given,
+    new LoadModel({ nowMs: 0, grid, nodes, fragments: fragments.map(planFragment), moves: [], loads }, given),
   );
 }
 

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { seededRandom } from "../../../src/kernel/random.js";
-import { type PlanInput, planRound } from "../../../src/plan/plan.js";
+import type { PlanInput } from "../../../src/plan/input.js";
+import { planRound } from "../../../src/plan/plan.js";
 import { gridOf, loadsOf, nodesOf, policyOf } from "./cases.js";
 
 const hourMs = 3_600_000;

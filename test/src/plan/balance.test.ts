@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { defaultPolicy } from "../../../src/config/policy.js";
 import { pooledCapacities } from "../../../src/plan/capacities.js";
-import type { PlanNode } from "../../../src/plan/load-model.js";
+import type { PlanNode } from "../../../src/plan/input.js";
 import { planRound } from "../../../src/plan/plan.js";
 import { gridOf, loadsOf, nodesOf, planFragment } from "./cases.js";
 
@@ -11,7 +11,6 @@ import { gridOf, loadsOf, nodesOf, planFragment } from "./cases.js";
 function actionsFor(
   loads: Readonly<Record<string, readonly number[]>>,
   saturated: readonly string[],
-  lastTransfers: Readonly<Record<string, "in" | "out">> = {},
   more: Partial<PlanNode> = {},
   isResizing = false,
 ): string[] {
@@ -21,7 +20,6 @@ function actionsFor(
   const nodes = nodesOf({ n1: 100, n2: 100 }).map((node) => ({
     ...node,
     isSaturated: saturated.includes(node.id),
-    lastTransfer: lastTransfers[node.id],
     ...more,
   }));
   const grid = gridOf(2, 60_000);
@@ -33,7 +31,9 @@ function actionsFor(
     moves: [],
     loads: loadsOf(cases, grid, 0),
   };
-  return planRound({ ...input, isMeasured: true, isResizing }, defaultPolicy()).actions.map(({ kind }) => kind);
+  return planRound({ ...input, isResizing }, defaultPolicy()).actions.flatMap(({ kind, startMs }) =>
+    startMs === 0 ? kind : [],
+  );
 }
 
 describe("plan: measured capacity", () => {
@@ -42,18 +42,18 @@ describe("plan: measured capacity", () => {
   });
 
   it("moves nothing from a node whose relief is deferred", () => {
-    assert.deepEqual(actionsFor({ n1: Array(10).fill(15) }, ["n1"], {}, { defersRelief: true }), []);
+    assert.deepEqual(actionsFor({ n1: Array(10).fill(15) }, ["n1"], { defersRelief: true }), []);
   });
 
   it("moves nothing within an exhausted machine", () => {
     const loads = { n1: Array(10).fill(12), n2: [10] };
     assert.ok(actionsFor(loads, []).includes("moveReplica"));
-    assert.ok(!actionsFor(loads, [], {}, { exhaustedMachine: "one" }).includes("moveReplica"));
+    assert.ok(!actionsFor(loads, [], { exhaustedMachine: "one" }).includes("moveReplica"));
   });
 
   it("moves nothing for a difference that is within noise", () => {
     const actions = (load: number) => actionsFor({ n1: Array(20).fill(load / 20), n2: Array(20).fill(0.65) }, ["n1"]);
-    assert.deepEqual([actions(17), actions(27)[0]], [[], "moveReplica"]);
+    assert.deepEqual([actions(17), actions(47)[0]], [[], "moveReplica"]);
   });
 
   const gib = 2 ** 30;
@@ -64,8 +64,8 @@ describe("plan: measured capacity", () => {
     const planned = cases.map((one) => ({ ...planFragment(one), bytes: fragments[one.id]?.[1] ?? 0, ...more }));
     const grid = gridOf(2, 60_000);
     const input = { nowMs: 0, grid, nodes, fragments: planned, moves: [], loads: loadsOf(cases, grid, 0) };
-    const { actions } = planRound({ ...input, isMeasured: true }, defaultPolicy());
-    return actions.flatMap(({ kind, fragment }) => (kind === "moveReplica" ? fragment : []));
+    const { actions } = planRound({ ...input }, defaultPolicy());
+    return actions.flatMap(({ kind, fragment, startMs }) => (kind === "moveReplica" && startMs === 0 ? fragment : []));
   }
 
   it("moves the fragment with the most load per byte first", () => {
@@ -77,9 +77,10 @@ describe("plan: measured capacity", () => {
     assert.deepEqual(relieved(Array(4).fill([30, gib])), [0]);
   });
 
-  it("relieves a saturated node of fragments that a join has just moved, but not of those that it placed", () => {
-    assert.notDeepEqual(relieved(Array(4).fill([30, 1000]), { movedMs: -1000 }), []);
-    assert.deepEqual(relieved(Array(4).fill([30, 1000]), { movedMs: -1000, placedMs: -1000 }), []);
+  it("ignores the cooldown of a node's fragments only while it sheds requests", () => {
+    assert.deepEqual(relieved(Array(4).fill([30, 1000]), { movedMs: -1000 }), [0, 1]);
+    assert.deepEqual(relieved(Array(4).fill([22.5, 1000]), { movedMs: -1000 }), []);
+    assert.notDeepEqual(relieved(Array(4).fill([22.5, 1000])), []);
   });
 
   it("prefers a destination that adds no replica set, among similar ones", () => {
@@ -88,8 +89,9 @@ describe("plan: measured capacity", () => {
         ["n1", "n2", 30],
         ["n1", "n2", 30],
         ["n1", "n2", 30],
-        ["n2", "n1", 70],
-        ["n3", "n1", 20],
+        ["n2", "n1", 35],
+        ["n2", "n1", 35],
+        ["n3", "n4", 20],
         ["n4", "n2", loadOnN4],
       ] as const;
       const cases = placed.map(([a, b, load], id) => ({ id, places: [a, b], load: () => load, isForecast: false }));
@@ -99,24 +101,11 @@ describe("plan: measured capacity", () => {
       }));
       const fragments = cases.map((one) => ({ ...planFragment(one), followerShare: 0 }));
       const grid = gridOf(2, 60_000);
-      const input = { nowMs: 0, grid, nodes, fragments, moves: [], loads: loadsOf(cases, grid, 0), isMeasured: true };
-      const [first] = planRound(input, defaultPolicy()).actions;
+      const input = { nowMs: 0, grid, nodes, fragments, moves: [], loads: loadsOf(cases, grid, 0) };
+      const [first] = planRound(input, { ...defaultPolicy(), splits: false }).actions;
       return first?.kind === "moveReplica" ? first.to : undefined;
     };
-    assert.deepEqual([destination(20.5), destination(25)], ["n4", "n3"]);
-  });
-
-  it("moves load back the way it came only for a large difference", () => {
-    const movesWith = (loadOnN2: number, lastTransfers = {}): boolean =>
-      actionsFor({ n1: Array(20).fill(5), n2: Array(20).fill(loadOnN2 / 20) }, ["n1"], lastTransfers).length > 0;
-    const [forth, back] = [
-      { n1: "out", n2: "in" },
-      { n1: "in", n2: "out" },
-    ];
-    assert.deepEqual(
-      [movesWith(70), movesWith(70, forth), movesWith(70, back), movesWith(50, back)],
-      [true, true, false, true],
-    );
+    assert.deepEqual([destination(20.5), destination(45)], ["n4", "n3"]);
   });
 
   it("moves nothing between equal saturated nodes", () => {
@@ -129,7 +118,7 @@ describe("plan: measured capacity", () => {
   });
 
   it("does not split during a resize", () => {
-    assert.deepEqual(actionsFor({ n1: [60], n2: [5] }, [], {}, {}, true), []);
+    assert.deepEqual(actionsFor({ n1: [60], n2: [5] }, [], {}, true), []);
   });
 
   it("keeps equal nodes equal beside a small node with a more certain, lower estimate", () => {

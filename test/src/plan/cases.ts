@@ -2,9 +2,10 @@
 
 import { decodePolicy, type Policy } from "../../../src/config/policy.js";
 import type { Action } from "../../../src/plan/action.js";
-import type { PlanFragment, PlanNode } from "../../../src/plan/load-model.js";
-import { createPathLoads, type Grid, type PathLoads } from "../../../src/plan/loads.js";
+import type { PlanFragment, PlanInput, PlanNode } from "../../../src/plan/input.js";
+import type { Grid, Loads } from "../../../src/plan/loads.js";
 import { type Plan, planRound } from "../../../src/plan/plan.js";
+import { pathLoads } from "./path-loads.js";
 
 export const samples = 40;
 
@@ -13,6 +14,7 @@ export interface CaseFragment {
   readonly places: readonly string[];
   readonly bytes?: number;
   readonly spreadShare?: number;
+  readonly followerShare?: number;
   readonly isSplittable?: boolean;
   readonly spare?: number;
   readonly movedMs?: number;
@@ -25,8 +27,8 @@ export interface CaseFragment {
 }
 
 export function policyOf(given: object = {}): Policy {
-  // Nodes are full at 100 % of capacity, to keep numbers round. Splits by load threshold are disabled.
-  const policy = decodePolicy({ fullShare: 1, splitShare: 1, ...given });
+  // Nodes are full at 100 % of capacity, to keep numbers round.
+  const policy = decodePolicy({ fullShare: 1, ...given });
   if (!policy.ok) throw new Error(policy.fault.message);
   return policy.value;
 }
@@ -39,10 +41,9 @@ export function nodesOf(capacities: Readonly<Record<string, number>>): PlanNode[
   return Object.entries(capacities).map(([id, capacity]) => ({ id, zone: "", capacity, isOpen: true }));
 }
 
-export function loadsOf(fragments: readonly CaseFragment[], grid: Grid, nowMs: number): PathLoads {
+export function loadsOf(fragments: readonly CaseFragment[], grid: Grid, nowMs: number): Loads {
   const steps = grid.endsMs.length;
-  const loads = createPathLoads(steps, samples);
-  fragments.forEach((fragment, at) => {
+  const all = fragments.map((fragment, at) => {
     const paths = new Float32Array(steps * samples);
     grid.endsMs.forEach((endMs, step) => {
       const mean = fragment.load(nowMs + endMs);
@@ -51,9 +52,9 @@ export function loadsOf(fragments: readonly CaseFragment[], grid: Grid, nowMs: n
         paths[step * samples + sample] = mean * (1 + 2 * (fragment.spread ?? 0.1) * place);
       }
     });
-    loads.set(at, fragment.load(nowMs), fragment.isForecast === false ? undefined : paths);
+    return { now: fragment.load(nowMs), paths: fragment.isForecast === false ? undefined : paths };
   });
-  return loads;
+  return pathLoads(steps, samples, all);
 }
 
 export function planFor(
@@ -62,33 +63,14 @@ export function planFor(
   policy: Policy,
   nowMs = 0,
   grid = gridOf(12, 60_000),
+  more: Partial<PlanInput> = {},
 ): Plan {
   const loads = loadsOf(fragments, grid, nowMs);
-  return planRound({ nowMs, grid, nodes, fragments: fragments.map(planFragment), moves: [], loads }, policy);
+  return planRound({ nowMs, grid, nodes, fragments: fragments.map(planFragment), moves: [], loads, ...more }, policy);
 }
 
-export function planFragment({
-  id,
-  places,
-  bytes = 1000,
-  spreadShare,
-  isSplittable,
-  spare,
-  movedMs,
-  cutMs,
-  next,
-}: CaseFragment): PlanFragment {
-  return {
-    id,
-    places,
-    bytes,
-    ...(spreadShare === undefined ? {} : { spreadShare }),
-    ...(isSplittable === undefined ? {} : { isSplittable }),
-    ...(spare === undefined ? {} : { spare }),
-    ...(movedMs === undefined ? {} : { movedMs }),
-    ...(cutMs === undefined ? {} : { cutMs }),
-    ...(next === undefined ? {} : { next }),
-  };
+export function planFragment({ bytes = 1000, isSplittable, ...rest }: CaseFragment): PlanFragment {
+  return { ...rest, bytes, splitObstacle: isSplittable === false ? "one key has all of its load" : undefined };
 }
 
 export interface Begun {
@@ -96,6 +78,7 @@ export interface Begun {
   readonly fragment: number;
   readonly bytes: number;
   readonly kind: string;
+  readonly isUrgent: boolean;
 }
 
 export interface Walk {
@@ -123,11 +106,27 @@ export function walk(
     for (const action of plan.actions) {
       if (action.startMs > nowMs) continue;
       spent += action.bytes;
-      begun.push({ atMs: nowMs, fragment: action.fragment, bytes: action.bytes, kind: action.kind });
+      begun.push({
+        atMs: nowMs,
+        fragment: action.fragment,
+        bytes: action.bytes,
+        kind: action.kind,
+        isUrgent: action.isUrgent === true,
+      });
       const at = fragments.findIndex(({ id }) => id === action.fragment);
       const fragment = fragments[at];
       if (fragment === undefined) continue;
       fragments[at] = after(fragment, action, nowMs);
+      if (action.kind !== "split") continue;
+      const { pieces = 2 } = action;
+      const piece = {
+        ...fragment,
+        cutMs: nowMs,
+        load: (atMs: number) => fragment.load(atMs) / pieces,
+        bytes: (fragment.bytes ?? 1000) / pieces,
+      };
+      fragments[at] = piece;
+      for (let left = pieces; left > 1; left--) fragments.push({ ...piece, id: 1000 + fragments.length });
     }
     bytes.push(spent);
   }
@@ -151,8 +150,8 @@ function after(fragment: CaseFragment, action: Action, nowMs: number): CaseFragm
 
 function placesAfter(
   places: readonly string[],
-  { kind, from, to }: { kind: string; from: string; to: string },
+  { kind, from, to, role }: Extract<Action, { role: boolean }>,
 ): string[] {
-  if (kind === "handOver") return [to, ...places.filter((node) => node !== to)];
-  return places.map((node) => (node === from ? to : node));
+  const next = kind === "handOver" ? places : places.map((node) => (node === from ? to : node));
+  return role ? [to, ...next.filter((node) => node !== to)] : [...next];
 }

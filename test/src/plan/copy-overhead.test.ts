@@ -10,6 +10,8 @@ const gib = 2 ** 30;
 const rules = {
   minimumGainPerGib: 0,
   splits: false,
+  // Leaves the decision to the forecast.
+  reactive: { overloadShare: 1, floorShare: 0.99 },
   budget: { freeBytes: 2 ** 40 },
   prices: { copyBytesPerSecond: gib / 300, copyShare: 0.1 },
 };
@@ -25,26 +27,16 @@ function plan(fullShare: number, light: number, heavy: number, heavyLater = heav
 }
 
 describe("plan: copies between nearly full nodes", () => {
-  it("rejects a copy that overloads its source and prevents no later overload", () => {
-    const { actions, rejected } = plan(0.9, 4, 89);
+  it("starts a copy only if it prevents more overload than it causes", () => {
+    const { actions, rejected } = plan(0.85, 6, 92, 40);
     assert.deepEqual(actions, []);
     assert.ok(
-      rejected.some(({ fragment, why }) => fragment === 1 && /the copy would cause .* nearly full nodes/.test(why)),
+      rejected.some(({ fragment, why }) => fragment === 1 && /less than its price/.test(why)),
       JSON.stringify(rejected),
     );
-  });
-
-  it("starts a copy if the source has headroom, is already overloaded, or would otherwise be for longer", () => {
-    for (const { actions } of [plan(0.83, 4, 80), plan(0.9, 4, 96), plan(0.9, 4, 89, 97)])
-      assert.deepEqual(
-        actions.map(({ kind, fragment }) => [kind, fragment]),
-        [["moveReplica", 1]],
-      );
-  });
-
-  it("uses copy-on-write if its early relief offsets the cost of copying", () => {
-    const [action] = plan(0.93, 10, 82, 85).actions;
-    assert.ok(action?.kind === "moveReplica" && !action.isLate);
-    assert.deepEqual([action.fragment, action.strategy], [1, "copy-on-write"]);
+    assert.deepEqual(
+      plan(0.85, 6, 92).actions.map(({ kind, fragment }) => [kind, fragment]),
+      [["moveReplica", 1]],
+    );
   });
 });

@@ -2,10 +2,9 @@
 
 import { strict as assert } from "node:assert";
 import fc from "fast-check";
-import { createPathLoads } from "../../../src/plan/loads.js";
-import { createPlanner, loadModelOf, planRound } from "../../../src/plan/plan.js";
-import { isAtRisk, mayExceed, riskOf } from "../../../src/plan/risk.js";
+import { planRound } from "../../../src/plan/plan.js";
 import {
+  type Begun,
   type CaseFragment,
   gridOf,
   loadsOf,
@@ -13,7 +12,6 @@ import {
   planFor,
   planFragment,
   policyOf,
-  samples,
   walk,
 } from "./cases.js";
 
@@ -80,7 +78,7 @@ describe("plan: predictive", () => {
       { ...steady(1, ["n1"], 70), bytes: 4e9 },
       { ...steady(2, ["n1"], 70), bytes: 4e9 },
     ];
-    const policy = policyOf({ budget: { freeBytes: 2 ** 36 }, minimumGainPerGib: 0 });
+    const policy = policyOf({ budget: { freeBytes: 2 ** 36 }, minimumGainPerGib: 0, splits: false });
     const [action] = planFor(three, fragments, policy).actions;
     assert.equal(action?.kind, "moveReplica");
     assert.equal(action.strategy, "copy-on-write");
@@ -91,7 +89,7 @@ describe("plan: predictive", () => {
     const plan = planFor(three, [hot], policyOf());
     assert.deepEqual(
       plan.actions.map(({ kind }) => kind),
-      ["split"],
+      ["split", "moveReplica", "moveReplica"],
     );
     const single = planFor(three, [{ ...hot, isSplittable: false }], policyOf());
     assert.deepEqual(single.actions, []);
@@ -155,7 +153,7 @@ describe("plan: predictive", () => {
     assert.deepEqual(planFor(three, worse, policy).actions, []);
   });
 
-  it("relieves current overload first, moving whole fragments by copy-on-write", () => {
+  it("relieves current overload first, and leaves negligible fragments where they are", () => {
     const calm =
       (load: number): CaseFragment["load"] =>
       (now) =>
@@ -167,14 +165,11 @@ describe("plan: predictive", () => {
       rising(4, ["n2"], 10, 70, 8 * minuteMs),
       rising(5, ["n2"], 10, 70, 8 * minuteMs),
     ];
-    const { actions } = planFor(three, fragments, policyOf({ splitShare: 0.1 }));
+    const { actions } = planFor(three, fragments, policyOf({ splits: false }));
     const [first] = actions;
     assert.ok(first?.kind === "moveReplica" && first.cause === "present");
-    assert.deepEqual([first.fragment, first.from, first.to, first.strategy], [1, "n1", "n3", "copy-on-write"]);
-    assert.ok(
-      actions.every(({ kind, fragment }) => kind !== "moveReplica" || fragment !== 3),
-      "crumbs stay",
-    );
+    assert.deepEqual([first.from, first.to, first.startMs], ["n1", "n3", 0]);
+    assert.ok(actions.every(({ fragment }) => fragment !== 3));
   });
 
   it("tolerates imbalance if a trusted forecast leaves headroom for bursts", () => {
@@ -261,19 +256,6 @@ describe("plan: the other modes", () => {
 });
 
 describe("plan: bad input", () => {
-  const absurd = [Number.NaN, Number.POSITIVE_INFINITY, -1, 1e300];
-  it("ignores invalid forecasts", () => {
-    const grid = gridOf(4, minuteMs);
-    for (const value of absurd) {
-      const loads = createPathLoads(4, samples);
-      assert.equal(loads.set(0, 10, new Float32Array(4 * samples).fill(value)), false);
-      assert.equal(loads.set(1, value, undefined), false);
-      const fragments = [planFragment(steady(1, ["n1"], 0)), planFragment(steady(2, ["n1"], 0))];
-      const plan = planRound({ nowMs: 0, grid, nodes: three, fragments, moves: [], loads }, policyOf());
-      assert.deepEqual(plan.actions, []);
-    }
-    assert.equal(createPathLoads(4, samples).set(0, 1, new Float32Array(3)), false);
-  });
   it("reports a node of unknown capacity and moves nothing to or from it", () => {
     for (const capacity of [0, -5, Number.NaN, Number.POSITIVE_INFINITY]) {
       const nodes = nodesOf({ n1: 100, n2: capacity, n3: 100 });
@@ -315,43 +297,6 @@ const arbitraryCase = fc
   }));
 
 describe("plan: properties", () => {
-  it("summary statistics never hide a risk above the bound", () => {
-    fc.assert(
-      fc.property(arbitraryCase, ({ nodes, fragments }) => {
-        const grid = gridOf(12, minuteMs);
-        const policy = policyOf();
-        const loads = loadsOf(fragments, grid, 0);
-        const model = loadModelOf(
-          { nowMs: 0, grid, nodes, fragments: fragments.map(planFragment), moves: [], loads },
-          policy,
-        );
-        nodes.forEach((_, node) => {
-          if (!mayExceed(model, node))
-            assert.ok(Math.max(...riskOf(model, node)) <= policy.risk * policy.calmShare + 1e-9);
-        });
-      }),
-    );
-  });
-
-  it("the fast risk check agrees with the evaluation of all samples", () => {
-    let atRisk = 0;
-    fc.assert(
-      fc.property(arbitraryCase, ({ nodes, fragments }) => {
-        const grid = gridOf(12, minuteMs);
-        const policy = policyOf();
-        const loads = loadsOf(fragments, grid, 0);
-        const input = { nowMs: 0, grid, nodes, fragments: fragments.map(planFragment), moves: [], loads };
-        const model = loadModelOf(input, policy);
-        nodes.forEach((_, node) => {
-          const expected = Math.max(...riskOf(model, node)) > policy.risk;
-          if (expected) atRisk++;
-          assert.equal(isAtRisk(model, node, policy.risk), expected);
-        });
-      }),
-    );
-    assert.ok(atRisk > 0, "there is something to judge");
-  });
-
   it("a steady load moves nothing after settling; no fragment moves twice within its cool-down; a round moves at most 9 % of the data", () => {
     fc.assert(
       fc.property(arbitraryCase, fc.constantFrom("predictive", "reactive"), ({ nodes, fragments }, mode) => {
@@ -389,51 +334,16 @@ describe("plan: properties", () => {
       { numRuns: 15 },
     );
   });
-
-  it("a reused load model gives the same plan as a fresh one", () => {
-    fc.assert(
-      fc.property(arbitraryCase, fc.nat(23), fc.integer({ min: 0, max: 120 }), ({ nodes, fragments }, which, load) => {
-        const grid = gridOf(12, minuteMs);
-        const policy = policyOf();
-        const at = which % fragments.length;
-        const after = fragments.map((fragment, index) => (index === at ? { ...fragment, load: () => load } : fragment));
-        const loads = loadsOf(fragments, grid, 0);
-        const changed = loadsOf(after, grid, 0);
-        const input = { nowMs: 0, grid, nodes, fragments: fragments.map(planFragment), moves: [] };
-        const planner = createPlanner({ ...input, loads }, policy);
-        planner.plan(0);
-        planner.changing(at, () => {
-          const paths = new Float32Array(12 * samples);
-          changed.draw(at, paths);
-          loads.set(at, changed.now(at), paths);
-        });
-        const anew = loadModelOf({ ...input, loads: changed }, policy);
-        const { held, places, mean, upper, now, totalBytes } = planner.model;
-        assert.deepEqual(
-          { held, places, mean, upper, now, totalBytes },
-          {
-            held: anew.held,
-            places: anew.places,
-            mean: anew.mean,
-            upper: anew.upper,
-            now: anew.now,
-            totalBytes: anew.totalBytes,
-          },
-        );
-        const essence = ({ actions }: { actions: readonly { kind: string; fragment: number; from: string }[] }) =>
-          actions.map(({ kind, fragment, from }) => `${kind} ${fragment} ${from}`);
-        assert.deepEqual(essence(planner.plan(0)), essence(planRound({ ...input, loads: changed }, policy)));
-      }),
-      { numRuns: 60 },
-    );
-  });
 });
 
-function neverTwice(begun: readonly { atMs: number; fragment: number; kind: string }[], coolDownMs: number): void {
+function neverTwice(begun: readonly Begun[], coolDownMs: number): void {
   const last = new Map<number, number>();
-  for (const { atMs, fragment, kind } of begun) {
+  for (const { atMs, fragment, kind, isUrgent } of begun) {
     if (kind === "split" || kind === "merge") continue;
-    assert.ok(atMs - (last.get(fragment) ?? Number.NEGATIVE_INFINITY) >= coolDownMs, `fragment ${fragment} at ${atMs}`);
+    assert.ok(
+      isUrgent || atMs - (last.get(fragment) ?? Number.NEGATIVE_INFINITY) >= coolDownMs,
+      `fragment ${fragment} at ${atMs}`,
+    );
     last.set(fragment, atMs);
   }
 }

@@ -27,8 +27,8 @@ describe("plan: read replicas", () => {
 
   it("keeps it for a peak within the horizon, even one that is only possible", () => {
     assert.deepEqual(letGo([read((atMs) => (atMs > 6 * minuteMs ? 220 : 30))]), []);
-    assert.deepEqual(letGo([read(() => 185, { spread: 0.3 })]), []);
-    assert.equal(letGo([read(() => 185, { spread: 0 })]).length, 1);
+    assert.deepEqual(letGo([read(() => 165, { spread: 0.3 })]), []);
+    assert.equal(letGo([read(() => 165, { spread: 0 })]).length, 1);
   });
 
   it("keeps configured, new and moving replicas", () => {

@@ -1,0 +1,189 @@
+// Cuts a fragment into many pieces: one survey finds the split keys, and the splits then follow each other without
+// waiting for a planning round.
+// - Each split is an ordinary one. If the leader changes, the next round plans for the pieces that exist by then.
+// - Without a survey, the fragment is split once, at the key that its primary chooses.
+
+import type { Policy } from "../../../src/config/policy.js";
+import { coalesce, contains } from "../../../src/fragment/range.js";
+import { type Bytes, compareBytes } from "../../../src/kernel/bytes.js";
+import { isReshaping } from "../../../src/ledger/fold.js";
+import { fragmentAt, fragmentsIn } from "../../../src/ledger/lookup.js";
+import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
+import { type Piece, piecesOf } from "../../../src/load/key-shares.js";
+import type { FragmentId } from "../../../src/names/subjects.js";
+import { maxSurveyRanges, type Survey } from "../../../src/protocol/survey.js";
+import { partitionSplitRemedy, splitKeyBefore } from "../../../src/table/split-key.js";
+import type { PositionRange, TableDef } from "../../../src/table/table.js";
+import { afterWholeValues } from "../../../src/table/tuple.js";
+import type { PendingSurvey, Surveys } from "./surveys.js";
+
+export interface CutOrder {
+  /** 1 only finds out whether the fragment could be cut. */
+  readonly pieces: number;
+  readonly isPresent: boolean;
+  readonly readsRows: boolean;
+  /** The part of the table that the load falls on, or its keys, if that is known. */
+  readonly ranges: readonly PositionRange[] | undefined;
+  readonly positions: readonly Bytes[];
+}
+
+/** One pass of the leader, in which `view` includes the splits that have just been started. */
+export interface CutPass {
+  readonly view: ClusterView;
+  readonly nowMs: number;
+  /** Returns the child, "later" if too many splits are running, and undefined if the split is not possible. */
+  split(fragment: FragmentView, at: Bytes | undefined): FragmentId | "later" | undefined;
+}
+
+interface Cut {
+  readonly fragment: FragmentView;
+  readonly order: CutOrder;
+  readonly survey: PendingSurvey;
+  /** Known after the survey. */
+  pieces: readonly Piece[] | undefined;
+  /** The pieces whose split has been started. One that is cancelled is not tried again. */
+  readonly tried: Set<Piece>;
+}
+
+interface Obstacle {
+  readonly text: string;
+  readonly range: PositionRange;
+  /** The order with which to look again. */
+  readonly order: CutOrder;
+  checkedMs: number;
+}
+
+export const hotKeyText = "it cannot be split further: one key has nearly all of its load";
+/** The load on a fragment that cannot be cut is surveyed again after this many rounds. */
+const recheckRounds = 3;
+
+export class Cutter {
+  private readonly cuts = new Set<Cut>();
+  private readonly obstacles = new Map<FragmentId, Obstacle>();
+  /** The child's share of the load, for the splits in progress. */
+  private readonly shares = new Map<FragmentId, number>();
+
+  constructor(private readonly surveys: Surveys) {}
+
+  start(fragment: FragmentView, order: CutOrder, nowMs: number): void {
+    const { isPresent, readsRows, positions } = order;
+    const keys = positions.filter((position) => contains(fragment, position)).sort(compareBytes);
+    // A few keys may be partition keys, whose rows can be divided.
+    const named = coalesce(positions.map((from) => ({ from, to: afterWholeValues(from) })));
+    const ranges = positions.length > 0 ? named : order.ranges;
+    const survey: PendingSurvey =
+      keys.length > maxSurveyRanges
+        ? { result: { keys, source: "requests" }, untilMs: nowMs }
+        : this.surveys.start(fragment, { isPresent, readsRows, ranges }, nowMs);
+    this.cuts.add({ fragment: { ...fragment }, order, survey, pieces: undefined, tried: new Set() });
+  }
+
+  /** Whether the fragment is being cut, or is a piece of one that is. */
+  isCutting({ table, from }: FragmentView): boolean {
+    for (const { fragment, order } of this.cuts)
+      if (order.pieces > 1 && fragment.table === table && contains(fragment, from)) return true;
+    return false;
+  }
+
+  shareOf(child: FragmentId): number | undefined {
+    return this.shares.get(child);
+  }
+
+  /** Why the last survey found that no split divides the fragment's load. */
+  obstacleOf({ id, to }: FragmentView): string | undefined {
+    const obstacle = this.obstacles.get(id);
+    return obstacle !== undefined && isSameBound(obstacle.range.to, to) ? obstacle.text : undefined;
+  }
+
+  /** Surveys a fragment again whose obstacle leaves a node overloaded, because the load may have changed. */
+  recheck(fragment: FragmentView, { roundMs }: Policy, nowMs: number): void {
+    const obstacle = this.obstacles.get(fragment.id);
+    if (obstacle === undefined || nowMs - obstacle.checkedMs < recheckRounds * roundMs) return;
+    obstacle.checkedMs = nowMs;
+    this.start(fragment, obstacle.order, nowMs);
+  }
+
+  /** Starts the splits that can start. Returns whether a cut has ended. */
+  advance(pass: CutPass): boolean {
+    const before = this.cuts.size;
+    for (const id of this.obstacles.keys()) if (!pass.view.fragments.has(id)) this.obstacles.delete(id);
+    for (const cut of this.cuts) if (!this.continues(pass, cut)) this.cuts.delete(cut);
+    if (this.cuts.size === 0) this.shares.clear();
+    return this.cuts.size < before;
+  }
+
+  private continues(pass: CutPass, cut: Cut): boolean {
+    const { view, nowMs } = pass;
+    const { result } = cut.survey;
+    const [table, whole] = [view.tables.get(cut.fragment.table), view.fragments.get(cut.fragment.id)];
+    if (result === undefined || table === undefined || whole === undefined) return result === undefined;
+    if (cut.pieces === undefined) {
+      if (!isSameBound(whole.to, cut.fragment.to)) return false;
+      cut.pieces = result === "failed" ? [] : this.divide(table, cut, result, nowMs);
+      if (result === "failed" && cut.order.pieces > 1) pass.split(whole, undefined);
+    }
+    const current = fragmentsIn(view, table.id, cut.fragment);
+    let isWaiting = false;
+    for (const fragment of current) {
+      const isOpening = fragment.activatedEpoch !== fragment.epoch;
+      // A fragment that moves or has no primary may stay so for long, and is left to a later round.
+      if (view.moving.has(fragment.id) || view.nodes.get(fragment.primary)?.state !== "up") continue;
+      if (isOpening || isReshaping(view, fragment.id) || this.splitNext(pass, cut, fragment)) isWaiting = true;
+    }
+    if (!isWaiting) this.noteHotKeys(view, cut, nowMs);
+    return isWaiting;
+  }
+
+  private divide(table: TableDef, { fragment, order }: Cut, { keys, source }: Survey, nowMs: number): Piece[] {
+    const count = Math.max(2, order.pieces);
+    const pieces = keys.length === 0 ? [] : piecesOf(keys, count, (key) => splitKeyBefore(table, key));
+    if (pieces.length > 1) {
+      // Rows do not show that a hot key has cooled down.
+      if (source !== "rows" || order.readsRows) this.obstacles.delete(fragment.id);
+      return order.pieces > 1 ? pieces : [];
+    }
+    const isOnePartition = keys.length > 0 && piecesOf(keys, count, (key) => key).length > 1;
+    const text = isOnePartition
+      ? partitionText(table)
+      : keys.length === 0
+        ? "it has no rows to split at yet; load them before the peak"
+        : hotKeyText;
+    const again = { ...order, pieces: 1, readsRows: source === "rows" };
+    this.obstacles.set(fragment.id, { text, range: fragment, order: again, checkedMs: nowMs });
+    return [];
+  }
+
+  /** Splits at the middle one of the keys that remain in the fragment. Returns whether it still has to be split. */
+  private splitNext(pass: CutPass, cut: Cut, fragment: FragmentView): boolean {
+    const inside = (cut.pieces ?? []).filter(({ from = cut.fragment.from }) => contains(fragment, from));
+    const open = inside.slice(1).filter((piece) => !cut.tried.has(piece));
+    const piece = open[open.length >> 1];
+    if (piece === undefined) return false;
+    const child = pass.split(fragment, piece.from);
+    if (child === "later") return true;
+    cut.tried.add(piece);
+    if (child === undefined) return false;
+    const sumOf = (pieces: readonly Piece[]): number => pieces.reduce((sum, { share }) => sum + share, 0);
+    this.shares.set(child, sumOf(inside.slice(inside.indexOf(piece))) / sumOf(inside));
+    return true;
+  }
+
+  /** A piece may change its primary, which would then know nothing of its hot key and cut it by rows. */
+  private noteHotKeys(view: ClusterView, { fragment: whole, pieces = [], order }: Cut, nowMs: number): void {
+    for (const [at, { from = whole.from, isIndivisible }] of pieces.entries()) {
+      const fragment = fragmentAt(view, whole.table, from);
+      if (!isIndivisible || fragment === undefined || !isSameBound(fragment.to, pieces[at + 1]?.from ?? whole.to))
+        continue;
+      const again = { ...order, pieces: 1, readsRows: false };
+      this.obstacles.set(fragment.id, { text: hotKeyText, range: { ...fragment }, order: again, checkedMs: nowMs });
+    }
+  }
+}
+
+export function partitionText({ name }: TableDef): string {
+  return `its load is on one partition key; ${partitionSplitRemedy(name)}`;
+}
+
+function isSameBound(one: Bytes | undefined, other: Bytes | undefined): boolean {
+  return one === undefined || other === undefined ? one === other : compareBytes(one, other) === 0;
+}

@@ -1,0 +1,227 @@
+// Divides the load that profiles declare among the fragments. It needs no forecaster and no history.
+// - A tenant's load falls on the fragments that hold its rows: by rows, and by measured requests where those differ.
+// - A factor multiplies the load from before the window, so it holds even while the announced load has yet to arrive.
+
+import {
+  everyGroup,
+  isMultiplier,
+  type Profile,
+  type ProfileTarget,
+  type ProfileWindow,
+  rateOf,
+  tenantOfProfile,
+  windowsOf,
+} from "../../../src/forecast/profile.js";
+import { covers, overlapsAny, sameRange } from "../../../src/fragment/range.js";
+import type { Bytes } from "../../../src/kernel/bytes.js";
+import type { Context } from "../../../src/kernel/context.js";
+import type { Hash } from "../../../src/kernel/hash.js";
+import { sharesOfKeys } from "../../../src/ledger/key-shares.js";
+import { tableNamed } from "../../../src/ledger/lookup.js";
+import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
+import { blendedShares } from "../../../src/load/key-shares.js";
+import { isWrite, loadKinds } from "../../../src/load/kinds.js";
+import { typicalWork } from "../../../src/load/work.js";
+import type { FragmentId } from "../../../src/names/subjects.js";
+import type { PositionRange } from "../../../src/table/table.js";
+import type { Sessions } from "../sessions.js";
+import type { Demands } from "./demands.js";
+import { type PendingSurvey, rangesOfGroup, type Surveys } from "./surveys.js";
+import type { Workload } from "./workload.js";
+
+/** What a profile adds to one fragment during each of its windows. */
+export interface DeclaredPart {
+  readonly qps: number;
+  /** In the planner's unit. */
+  readonly load: number;
+  /** Where in the table it falls, if the profile says so. */
+  readonly ranges: readonly PositionRange[] | undefined;
+  readonly positions: readonly Bytes[];
+}
+
+export interface Declaration {
+  readonly profile: Profile;
+  /** The current and the next ones, in order. */
+  readonly windows: readonly ProfileWindow[];
+  readonly parts: ReadonlyMap<FragmentId, DeclaredPart>;
+  /** Undefined for a factor, whose load is like the usual one. */
+  readonly writeShare: number | undefined;
+}
+
+/** The rows that a tenant has in a fragment which may hold others too. */
+interface RowCount {
+  readonly range: PositionRange;
+  readonly fragmentRows: number;
+  readonly survey: PendingSurvey;
+  /** The result of the count before. */
+  readonly earlierShare: number | undefined;
+}
+
+interface Known {
+  windows: readonly ProfileWindow[];
+  /** When the windows are listed again. */
+  untilMs: number;
+  /** By table, the group's queries per second before the current or next window. */
+  readonly usual: Map<string, number>;
+  readonly counts: Map<FragmentId, RowCount>;
+}
+
+/** Copies for a large tenant may need hours, so windows are planned for this many horizons ahead. */
+const reachHorizons = 24;
+const maxWindows = 64;
+/** A tenant's rows are counted again when the fragment's have changed by this share. */
+const recountShare = 0.25;
+
+export class Declarations {
+  private readonly known = new Map<string, Known & { readonly profile: Profile }>();
+
+  /** Whether a profile has been added or replaced since the last call of `upcoming`. */
+  hasNews(profiles: readonly Profile[]): boolean {
+    return profiles.some((profile) => this.known.get(profile.name)?.profile !== profile);
+  }
+
+  /** The fragments whose share of a declared load is being found out. */
+  uncounted(): FragmentId[] {
+    return [...this.known.values()].flatMap(({ counts }) =>
+      [...counts].flatMap(([id, { survey, earlierShare }]) =>
+        (survey.result ?? earlierShare) === undefined ? id : [],
+      ),
+    );
+  }
+
+  /** The profiles that have a window within the planner's reach. */
+  upcoming(round: DeclarationRound, profiles: readonly Profile[], horizonMs: number): Declaration[] {
+    const { wallMs } = round.context;
+    const names = new Set(profiles.map(({ name }) => name));
+    for (const name of this.known.keys()) if (!names.has(name)) this.known.delete(name);
+    return profiles.flatMap((profile) => {
+      let known = this.known.get(profile.name);
+      if (known?.profile !== profile) {
+        known = { profile, windows: [], untilMs: -Infinity, usual: new Map(), counts: new Map() };
+        this.known.set(profile.name, known);
+      }
+      if (wallMs >= known.untilMs || wallMs < known.untilMs - horizonMs) {
+        known.windows = windowsOf(profile, wallMs, wallMs + reachHorizons * horizonMs, maxWindows);
+        known.untilMs = Math.min(wallMs + horizonMs, known.windows[0]?.toMs ?? Infinity);
+      }
+      if (known.windows.length === 0) known.counts.clear();
+      return known.windows.length === 0 ? [] : declarationOf(round, profile, known, true);
+    });
+  }
+
+  /** For a window that may be far ahead, of a profile that need not be stored. Asks no node. */
+  assumed(round: DeclarationRound, profile: Profile, window: ProfileWindow): Declaration {
+    const known = this.known.get(profile.name);
+    const { usual = [], counts = [] } = known?.profile.group === profile.group ? known : {};
+    const copy = { windows: [window], untilMs: 0, usual: new Map(usual), counts: new Map(counts) };
+    return declarationOf(round, profile, copy, false);
+  }
+}
+
+export interface DeclarationRound {
+  readonly state: {
+    readonly hash: Hash;
+    readonly sessions: Pick<Sessions, "status">;
+    readonly planner: { readonly demands: Demands; readonly surveys: Surveys };
+  };
+  readonly view: ClusterView;
+  readonly workload: Workload;
+  readonly context: Context;
+}
+
+function declarationOf(round: DeclarationRound, profile: Profile, known: Known, mayAsk: boolean): Declaration {
+  const shareOf = (amount: (kind: number) => number): number =>
+    loadKinds.reduce((sum, name, kind) => sum + (profile.rates[name] ?? 0) * amount(kind), 0) / (rateOf(profile) || 1);
+  const parts = new Map<FragmentId, DeclaredPart>();
+  for (const id of known.counts.keys()) if (!round.view.fragments.has(id)) known.counts.delete(id);
+  for (const target of profile.targets)
+    for (const [id, part] of partsIn(round, profile, target, known, mayAsk))
+      parts.set(id, { ...part, load: part.qps * round.workload.weight(id, profile.group, shareOf(typicalWork)) });
+  const writeShare = isMultiplier(profile) ? undefined : shareOf((kind) => Number(isWrite(kind)));
+  return { profile, windows: known.windows, parts, writeShare };
+}
+
+function partsIn(
+  round: DeclarationRound,
+  profile: Profile,
+  { table: name, positions }: ProfileTarget,
+  known: Known,
+  mayAsk: boolean,
+): (readonly [FragmentId, Omit<DeclaredPart, "load">])[] {
+  const { state, view, context } = round;
+  const table = tableNamed(view, name);
+  if (table === undefined) return [];
+  const ranges = rangesOfGroup(table, profile.group, state.hash, tenantOfProfile(profile));
+  const fragments = (view.order.get(table.id) ?? [])
+    .flatMap((id) => view.fragments.get(id) ?? [])
+    .filter((fragment) => ranges === undefined || overlapsAny(ranges, fragment));
+  const usual = fragments.map(({ id }) => {
+    const { groups = new Map(), seconds = 0 } = state.planner.demands.get(id) ?? {};
+    const own = profile.group === everyGroup ? [...groups.values()] : [groups.get(profile.group)];
+    return { qps: own.reduce((sum: number, one) => sum + (one?.usualQps ?? 0), 0), seconds };
+  });
+  const total = usual.reduce((sum, { qps }) => sum + qps, 0);
+  if ((known.windows[0]?.fromMs ?? 0) > context.wallMs) known.usual.set(name, total);
+  else if (!known.usual.get(name)) known.usual.set(name, total / Math.max(1, profile.factor));
+  const qps = isMultiplier(profile)
+    ? (known.usual.get(name) ?? 0) * Math.max(0, profile.factor - 1)
+    : rateOf(profile) / profile.targets.length;
+  const byKeys = sharesOfKeys(view, table.id, positions);
+  const rowsOf = (fragment: FragmentView): number =>
+    fragments.length === 1 ? 1 : rowsIn(round, fragment, ranges, known.counts, mayAsk);
+  const seconds = Math.min(...usual.map((one) => one.seconds || Infinity));
+  const shares =
+    positions.length > 0
+      ? fragments.map(({ id }) => (byKeys.get(id) ?? 0) / positions.length)
+      : blendedShares(
+          fragments.map(rowsOf),
+          usual.map((one) => (one.qps > 0 ? one.qps * seconds : 0)),
+        );
+  return fragments.flatMap(({ id }, at) => {
+    const own = qps * (shares[at] ?? 0);
+    return own > 0 ? [[id, { qps: own, ranges, positions }] as const] : [];
+  });
+}
+
+/** Until a fragment that may also hold other tenants has been surveyed, all its rows count. */
+function rowsIn(
+  { state, context }: DeclarationRound,
+  fragment: FragmentView,
+  ranges: readonly PositionRange[] | undefined,
+  counts: Known["counts"],
+  mayAsk: boolean,
+): number {
+  const { id, primary, from, to } = fragment;
+  const reported = fragment.replicas.flatMap(({ node }) => state.sessions.status(node, id)?.rows ?? []);
+  const rows = state.sessions.status(primary, id)?.rows ?? Math.max(0, ...reported);
+  if (rows === 0 || ranges === undefined || ranges.some((range) => covers(range, fragment))) return rows;
+  const count = counts.get(id);
+  const isSame = count !== undefined && sameRange(count.range, fragment);
+  const { result } = isSame ? count.survey : {};
+  const counted = typeof result === "object" ? (result.rows ?? 0) / (count?.fragmentRows ?? rows) : undefined;
+  const share = isSame ? (counted ?? count.earlierShare) : undefined;
+  const isOutdated = !isSame || Math.abs(rows - count.fragmentRows) > recountShare * count.fragmentRows;
+  const mayRetry = result === "failed" && context.nowMs > (count?.survey.untilMs ?? 0);
+  if (mayAsk && (isOutdated || mayRetry)) {
+    const survey = state.planner.surveys.start(fragment, { ranges, isPresent: false, readsRows: true }, context.nowMs);
+    counts.set(id, {
+      range: { from, to },
+      fragmentRows: rows,
+      survey,
+      earlierShare: share ?? (mayRetry ? 1 : undefined),
+    });
+  }
+  return rows * Math.min(1, share ?? 1);
+}
+
+/** The load that is declared for a fragment at some time in [fromMs, toMs). */
+export function declaredOn(declarations: readonly Declaration[], id: FragmentId, fromMs: number, toMs: number): number {
+  return declarations.reduce(
+    (sum, one) => sum + (one.parts.has(id) && isDuring(one, fromMs, toMs) ? (one.parts.get(id)?.load ?? 0) : 0),
+    0,
+  );
+}
+
+export function isDuring({ windows }: Declaration, fromMs: number, toMs: number): boolean {
+  return windows.some((window) => window.fromMs < toMs && window.toMs > fromMs);
+}

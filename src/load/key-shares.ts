@@ -1,0 +1,75 @@
+// Statistics on sorted samples of keys, in which each key stands for an equal share of a load.
+
+import { type Bytes, compareBytes } from "../kernel/bytes.js";
+
+/** The Kolmogorov-Smirnov distance that chance exceeds once in a hundred times, for one sample. */
+const chanceDistance = 1.63;
+
+/** Up to `count` keys at equal distances. */
+export function thinned(sorted: readonly Bytes[], count: number): readonly Bytes[] {
+  if (sorted.length <= count) return sorted;
+  return Array.from({ length: count }, (_, at) => sorted[Math.floor((at * sorted.length) / count)] ?? []).flat();
+}
+
+/** Whether a random `sample` is distributed differently from `exact`, by more than chance. */
+export function differsFrom(sample: readonly Bytes[], exact: readonly Bytes[]): boolean {
+  let [below, distance] = [0, 0];
+  for (const [at, key] of sample.entries()) {
+    while (below < exact.length && compareBytes(exact[below] ?? key, key) < 0) below++;
+    const [low, high] = [below / exact.length, (below + 1) / exact.length];
+    distance = Math.max(distance, low - at / sample.length, (at + 1) / sample.length - high);
+  }
+  return exact.length === 0 || distance > chanceDistance / Math.sqrt(sample.length);
+}
+
+export interface Piece {
+  /** Undefined for the first piece. */
+  readonly from: Bytes | undefined;
+  readonly share: number;
+  /** Whether no split could divide its load any further. */
+  readonly isIndivisible: boolean;
+}
+
+/** A piece in which one key has this share of the load is not worth splitting. */
+const indivisibleShare = 0.9;
+
+/**
+ * Divides the load into at most `count` pieces of about equal shares. `cutBefore` gives the split key before a key.
+ * Keys with the same split key stay together, and get a piece of their own if they exceed a share.
+ */
+export function piecesOf(sorted: readonly Bytes[], count: number, cutBefore: (key: Bytes) => Bytes): Piece[] {
+  const cuts = sorted.map(cutBefore);
+  const isNew = (at: number): boolean => compareBytes(cuts[at - 1] as Bytes, cuts[at] as Bytes) !== 0;
+  const edges = [...cuts.keys(), cuts.length].filter((at) => at === 0 || at === cuts.length || isNew(at));
+  const nearest = (target: number): number =>
+    edges.reduce((a, b) => (Math.abs(b - target) < Math.abs(a - target) ? b : a));
+  const chosen = [...new Set(Array.from({ length: count + 1 }, (_, at) => nearest((at * cuts.length) / count)))];
+  const runsIn = (from: number, to: number): number[] =>
+    edges.flatMap((edge, at) => (edge >= from && edge < to ? (edges[at + 1] ?? to) - edge : []));
+  if (Math.max(...runsIn(0, cuts.length)) >= indivisibleShare * cuts.length)
+    return [{ from: undefined, share: 1, isIndivisible: true }];
+  return chosen.slice(1).map((to, at) => {
+    const from = chosen[at] ?? 0;
+    const longest = Math.max(...runsIn(from, to));
+    return {
+      from: at === 0 ? undefined : cuts[from],
+      share: (to - from) / cuts.length,
+      isIndivisible: longest > 1 && longest >= indivisibleShare * (to - from),
+    };
+  });
+}
+
+/**
+ * Each part's share of a load, from its `prior` weight and from the requests that were `counted` on it. The counts
+ * matter only as far as they differ from the prior by more than three standard deviations (a James-Stein estimate).
+ */
+export function blendedShares(prior: readonly number[], counted: readonly number[]): number[] {
+  const sumOf = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0);
+  const [weight, requests, freedom] = [sumOf(prior), sumOf(counted), prior.length - 1];
+  const expected = prior.map((one) => (weight > 0 ? one / weight : 1 / prior.length));
+  const chiSquare = sumOf(
+    expected.map((share, at) => ((counted[at] ?? 0) - share * requests) ** 2 / Math.max(1, share * requests)),
+  );
+  const trust = chiSquare > 0 ? Math.max(0, 1 - (freedom + 3 * Math.sqrt(2 * freedom)) / chiSquare) : 0;
+  return expected.map((share, at) => (1 - trust) * share + (trust * (counted[at] ?? 0)) / (requests || 1));
+}
