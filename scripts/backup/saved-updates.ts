@@ -3,11 +3,11 @@
 // under keys that no row can have, and share their cut, their gaps and their retention.
 
 import * as z from "zod";
-import type { Client, Row } from "../../cluster/client/index.js";
+import { type Client, FaultError, type Row } from "../../cluster/client/index.js";
 import type { JournalTable, JournalTables } from "../../cluster/client/journal.js";
 import { supports } from "../../src/config/versions.js";
 import { updatesPerImport } from "../../src/protocol/journal-operations.js";
-import { withRetries } from "../rows/retry.js";
+import { unlessAborted, withRetries } from "../rows/retry.js";
 import type { BackupRecord } from "./record-file.js";
 
 /** The updated table. */
@@ -37,10 +37,15 @@ function isUpdate({ key }: Pick<BackupRecord, "key">): boolean {
 }
 
 /** Reads the progress strongly, in pages. */
-export async function* readUpdates({ admin }: Client, owner: Owner): AsyncGenerator<readonly BackupRecord[]> {
+export async function* readUpdates(
+  { admin }: Client,
+  owner: Owner,
+  signal: AbortSignal,
+): AsyncGenerator<readonly BackupRecord[]> {
   for (let cursor: string | null | undefined; cursor !== null; ) {
     const body = { table: owner.name, ...(cursor !== undefined && { cursor }) };
-    const reply: z.output<typeof page> = page.parse(await withRetries(() => admin.savedUpdates("exportUpdates", body)));
+    const reading = withRetries(() => admin.savedUpdates("exportUpdates", body));
+    const reply: z.output<typeof page> = page.parse(await unlessAborted(reading, signal));
     yield reply.rows.map(({ expiresAt, ...row }) => updateRecord(owner, { ...row, ...(expiresAt && { expiresAt }) }));
     cursor = reply.cursor;
   }
@@ -58,17 +63,29 @@ export async function* withoutUpdates(
   }
 }
 
-/** Writing the same progress again is harmless. */
+/** Skips what has expired by the cluster's clock. Writing the same progress again is harmless. */
 export function updateWriter({ admin }: Client, table: string): UpdateReceiver {
+  /** The latest expiry time that the cluster has rejected for being in the past. */
+  let pastMs = Number.NEGATIVE_INFINITY;
   return async (rows) => {
-    const all = rows.map(({ key, doc, expiresAt }) => ({
+    let left = rows.map(({ key, doc, expiresAt }) => ({
       key: Object(key)[1],
       doc,
       ...(expiresAt && { expiresAtMs: expiresAt.getTime() }),
     }));
-    while (all.length > 0) {
-      const updates = all.splice(0, updatesPerImport);
-      await withRetries(() => admin.savedUpdates("importUpdates", { table, updates }));
+    for (;;) {
+      left = left.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > pastMs);
+      const updates = left.slice(0, updatesPerImport);
+      if (updates.length === 0) return;
+      try {
+        await withRetries(() => admin.savedUpdates("importUpdates", { table, updates }));
+        left = left.slice(updates.length);
+      } catch (error) {
+        const step = error instanceof FaultError && error.detail.expired === true ? error.detail.step : undefined;
+        const expiredMs = typeof step === "number" ? updates[step]?.expiresAtMs : undefined;
+        if (expiredMs === undefined) throw error;
+        pastMs = expiredMs;
+      }
     }
   };
 }

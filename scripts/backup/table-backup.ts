@@ -89,10 +89,8 @@ export class TableBackups {
   /** Copies the progress of range updates whole, because its journal is not continued from an earlier run or backup. */
   async copyUpdates(signal: AbortSignal): Promise<void> {
     for (const [source, owner] of this.follower?.updatedTables() ?? [])
-      for await (const records of readUpdates(this.options.client, owner)) {
-        signal.throwIfAborted();
+      for await (const records of readUpdates(this.options.client, owner, signal))
         await this.bySource.get(source)?.buffer.add(records);
-      }
   }
 
   /** Stores the buffered changes. */

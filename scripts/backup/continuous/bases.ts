@@ -115,9 +115,7 @@ export class Bases {
           this.pace,
         );
         const writer = new RecordWriter(path, span.table, "rows", [...files]);
-        for await (const records of owner === undefined ? [] : readUpdates(this.client, owner))
-          await writer.write(records);
-        await writer.finish();
+        if (owner !== undefined) await this.copyUpdates(owner, writer, signal);
         await storageOf(path).syncFolder(path);
         this.finished.push({ ...job, files: writer.files });
         this.copied.add(span);
@@ -128,6 +126,14 @@ export class Bases {
         if (!(error instanceof FaultError)) throw error;
         onFault(error);
       }
+    }
+  }
+
+  private async copyUpdates(owner: Owner, writer: RecordWriter, signal: AbortSignal): Promise<void> {
+    try {
+      for await (const records of readUpdates(this.client, owner, signal)) await writer.write(records);
+    } finally {
+      await writer.finish();
     }
   }
 }

@@ -2,9 +2,10 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Client } from "../../../cluster/client/index.js";
+import type { Client, Row } from "../../../cluster/client/index.js";
 import { readCatalog } from "../../../scripts/backup/continuous/catalog.js";
 import { checkRestore } from "../../../scripts/backup/restore.js";
+import { limits } from "../../../src/config/limits.js";
 import { skippedEpochs } from "../../../src/fragment/lost-versions.js";
 import { exportedProgress } from "../../../src/query/restored-progress.js";
 import { type Site, simulate } from "./simulated.js";
@@ -121,6 +122,24 @@ describe("the progress of a range update", () => {
         (await readCatalog(folder))?.spans.map(({ changes }) => changes),
         [[]],
       );
+    }));
+
+  it("keeps its expiry, for more updates than one request holds", () =>
+    simulate(async (site) => {
+      const { db, root } = site;
+      await fill(db);
+      for (let key = 0; key < 60; key++)
+        await db.table<object>("t").updateRange({ partition: key, change: raise.change });
+      const expiries = async (table: string): Promise<Date[]> =>
+        Object(await db.admin.savedUpdates("exportUpdates", { table })).rows.map(
+          ({ expiresAt }: Row<object>) => expiresAt,
+        );
+      const folder = await backUp(db, root);
+      assert.equal((await expiries("t")).filter(Boolean).length, 60);
+      assert.deepEqual(await expiries(await restoredAs(site, folder)), await expiries("t"));
+      for (const { clock } of site.world.seats) clock.jumpWall(limits.finishedUpdateMs);
+      while ((await expiries("t")).length > 0) await sleep(10_000);
+      assert.deepEqual(await expiries(await restoredAs(site, folder)), []);
     }));
 
   it("stays refused in a copy if a forced recovery has made it unreliable", () =>
