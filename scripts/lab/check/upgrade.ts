@@ -42,7 +42,7 @@ async function upgrade(cleanup: Cleanup, previousBuild: string) {
   const [db, core] = await Promise.all([connect(natsUrl), servers.connectCore()]);
   cleanup.later(() => Promise.all([db.close(), core.close()]));
 
-  const cluster = { login, folder, ready: { natsUrl }, addUser: servers.addUser.bind(servers) };
+  const cluster = { login, folder, ready: { natsUrl } };
   const environment = await liveEnvironment(cleanup, cluster, false);
   const deferred = new Set<Deferrable>();
   const workload = await CombinedWorkload.open({ ...environment, deferred }, options.seed, allFeatures);

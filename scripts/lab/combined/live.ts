@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connect as connectNats } from "nats";
 import { createClient } from "../../../cluster/client/client.js";
-import { type AddUserOptions, connect, FaultError } from "../../../cluster/client/index.js";
+import { connect, FaultError } from "../../../cluster/client/index.js";
 import { limits } from "../../../src/config/limits.js";
 import { fault } from "../../../src/kernel/fault.js";
 import { changeStreamOf } from "../../../src/protocol/change-subjects.js";
@@ -31,8 +31,6 @@ export interface LiveCluster {
   /** Where backups are written. */
   readonly folder: string;
   readonly ready: { readonly natsUrl: string };
-  /** Required if the cluster does not manage its NATS servers. */
-  addUser?(options: AddUserOptions): Promise<Login>;
 }
 
 export async function liveEnvironment(
@@ -60,7 +58,7 @@ export async function liveEnvironment(
     losesLog,
     request: plainCall(plain.ask),
     async addUser(options) {
-      const { user, pass } = await (cluster.addUser?.(options) ?? admin.addUser(options));
+      const { user, pass } = await admin.addUser(options);
       logins.set(user, { ...login, user, pass });
     },
     async connect(kind, user) {

@@ -4,13 +4,10 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { connect, type NatsConnection } from "nats";
-import type { AddUserOptions } from "../../../cluster/client/index.js";
 import { findBinary } from "../../../cluster/nats-server/binary.js";
-import { generatePassword, type UserCredentials } from "../../../cluster/nats-server/credentials.js";
+import type { UserCredentials } from "../../../cluster/nats-server/credentials.js";
 import { freePorts } from "../../../cluster/nats-server/ports.js";
-import { events } from "../../../cluster/nats-server/roles.js";
 import { until } from "../../../cluster/nats-server/until.js";
-import { publishOf } from "../../../cluster/nats-server/users.js";
 import type { Result } from "../../../src/kernel/fault.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { endChild } from "../live/processes.js";
@@ -19,23 +16,11 @@ import { run, scriptOf } from "./release.js";
 
 export const machineNames = ["east", "west", "north"] as const;
 
-interface NatsUser {
-  readonly user: string;
-  readonly password: string;
-  readonly permissions: { readonly publish: string[]; readonly subscribe: string[] };
-}
-
-interface NatsConfig {
-  http?: string;
-  readonly accounts: Record<string, { readonly users: NatsUser[] }>;
-}
-
 const placeholderFolder = "/MACHINE_FOLDER";
 const addressOf = (index: number): string => `127.0.0.${index + 1}`;
 
 export class NatsServers {
   private readonly processes: ChildProcess[] = [];
-  private addedUsers = 0;
 
   private constructor(
     private readonly folder: string,
@@ -54,8 +39,7 @@ export class NatsServers {
     const creds = JSON.parse(await readFile(join(folder, machineNames[0], "creds.json"), "utf8"));
     const addresses = machineNames.map((_, index) => `${addressOf(index)}:${port}`);
     const servers = new NatsServers(folder, { ...creds.client, servers: addresses }, creds);
-    // Disable HTTP monitoring, because all three servers would bind the same address and port.
-    await servers.reconfigure((config) => delete config.http);
+    for (const name of machineNames) await adaptConfig(join(folder, name));
     const { path } = unwrap(await findBinary(undefined));
     for (const name of machineNames) {
       const child = spawn(path, ["-c", join(folder, name, "nats.conf")], { stdio: "ignore", detached: true });
@@ -85,29 +69,13 @@ export class NatsServers {
     const { user, pass, inboxPrefix } = this.core;
     return connect({ servers: [...this.login.servers], user, pass, inboxPrefix });
   }
+}
 
-  /** Edits the configuration, so that the user can log in whichever release the supervisors run. */
-  async addUser({ user, role, tables = ["*"], reads = [] }: AddUserOptions): Promise<Login> {
-    const pass = generatePassword();
-    const publish = publishOf({ role, tables: [...tables], reads: [...reads] });
-    const subscribe = role === "operator" ? [events] : [];
-    const permissions = { publish: [...publish], subscribe: [`_INBOX_${user}.>`, "_INBOX.>", ...subscribe] };
-    const account = `CLIENT_${this.addedUsers++}`;
-    await this.reconfigure(({ accounts }) => accounts[account]?.users.push({ user, password: pass, permissions }));
-    const login = { servers: this.login.servers, user, pass };
-    await awaitLogin(login);
-    return login;
-  }
-
-  private async reconfigure(edit: (config: NatsConfig) => unknown): Promise<void> {
-    for (const name of machineNames) {
-      const file = join(this.folder, name, "nats.conf");
-      const config = JSON.parse((await readFile(file, "utf8")).replaceAll(placeholderFolder, join(this.folder, name)));
-      edit(config);
-      await writeFile(file, JSON.stringify(config, null, 2));
-    }
-    for (const child of this.processes) child.kill("SIGHUP");
-  }
+async function adaptConfig(folder: string): Promise<void> {
+  const file = join(folder, "nats.conf");
+  // Disable HTTP monitoring, because all three servers would bind the same address and port.
+  const { http: _, ...config } = JSON.parse((await readFile(file, "utf8")).replaceAll(placeholderFolder, folder));
+  await writeFile(file, JSON.stringify(config, null, 2));
 }
 
 async function awaitLogin({ servers, user, pass }: Login): Promise<void> {
