@@ -1,7 +1,7 @@
 // The clock by which rows expire: cluster time, as the node received it from the leader.
 
 import type { RowTime } from "../../src/fragment/step.js";
-import { indexingSteps } from "../../src/indexes/entries.js";
+import { reindexingSteps } from "../../src/indexes/entries.js";
 import { partitionOfFragment } from "../../src/names/subjects.js";
 import type { Budget } from "../../src/query/budget.js";
 import { indexesOf } from "./shared-state.js";
@@ -45,6 +45,6 @@ export function rowTime(state: ShardState, nowMs: number): RowTime {
 export function countingTime(state: ShardState, nowMs: number, budget: Budget, check?: RowTime["check"]): RowTime {
   const { timeMs, ttlMs, pendingJumpMs = 0 } = rowTime(state, nowMs);
   const indexes = indexesOf(state);
-  const steps: RowTime["indexingSteps"] = indexes && ((document) => indexingSteps(indexes, document));
+  const steps: RowTime["indexingSteps"] = indexes && ((before, after) => reindexingSteps(indexes, before, after));
   return { timeMs, ttlMs, pendingJumpMs, check, budget, indexingSteps: steps };
 }

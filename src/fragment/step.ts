@@ -33,8 +33,8 @@ export interface RowTime {
   readonly check?: ((document: Document) => Fault | undefined) | undefined;
   /** Receives the work of the steps. Once it is exhausted, further steps fail. */
   readonly budget?: Budget | undefined;
-  /** The work of adding or removing the index entries of a document. */
-  readonly indexingSteps?: ((document: Bytes | undefined) => number) | undefined;
+  /** The work of replacing the index entries of a document. */
+  readonly indexingSteps?: ((before: Bytes | undefined, after: Bytes | undefined) => number) | undefined;
 }
 
 interface Row {
@@ -59,7 +59,7 @@ export function executeStep(step: WriteStep, before: Stored, time: RowTime): Res
 }
 
 export function chargeIndexing({ budget, indexingSteps }: RowTime, before?: Bytes, after?: Bytes): void {
-  if (indexingSteps !== undefined) budget?.charge(indexingSteps(before) + indexingSteps(after));
+  if (indexingSteps !== undefined) budget?.charge(indexingSteps(before, after));
 }
 
 function evaluate(step: WriteStep, before: Stored, time: RowTime): Result<Bytes | undefined> {

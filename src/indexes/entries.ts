@@ -7,12 +7,13 @@
 import { indexPrefixBytes } from "../fragment/layout.js";
 import { isLockEntry } from "../fragment/lock-entry.js";
 import { type Bytes, byteText, joinBytes } from "../kernel/bytes.js";
-import { Budget } from "../query/budget.js";
+import { Budget, stepsOver } from "../query/budget.js";
 import { FieldExtract } from "../query/extract.js";
 import { comparedAs, foldSteps } from "../query/fold-case.js";
 import { type FieldValues, formerSpellings } from "../query/former-spellings.js";
 import { valueAt } from "../query/path.js";
 import type { Document, FieldPath, Value } from "../query/query.js";
+import { compareValues } from "../query/value.js";
 import type { IndexDef } from "../table/table.js";
 import { anyValue, endOfValueKey, noValue, valueKeys } from "./value-key.js";
 
@@ -45,8 +46,8 @@ export function entryValues(index: IndexDef, document: Document): readonly Bytes
   return index.unicode ? current : withFormerEntries(index, document, current);
 }
 
-/** Steps of `query/budget.ts`. An entry is computed, compared with the row's others, and stored. */
-const steps = { perEntry: 20, perMember: 3 } as const;
+/** Steps of `query/budget.ts`. An entry is computed, compared with the row's others, and stored; a claim is also sent. */
+const steps = { perEntry: 20, perClaim: 100, perMember: 3 } as const;
 
 /** Estimates the work of adding or removing the entries of a stored document, which every replica has to do. */
 export function indexingSteps({ defs, extract }: Indexes, stored: Bytes | undefined, start = 0): number {
@@ -54,6 +55,26 @@ export function indexingSteps({ defs, extract }: Indexes, stored: Bytes | undefi
   const budget = new Budget();
   chargeEntries(defs, extract.from(stored, start, budget), budget);
   return budget.steps;
+}
+
+/** Like `indexingSteps`, for replacing a stored document by another. */
+export function reindexingSteps(indexes: Indexes, before: Bytes | undefined, after: Bytes | undefined): number {
+  if (before === undefined || after === undefined) return indexingSteps(indexes, before ?? after);
+  const budget = new Budget();
+  const [old, updated] = [indexes.extract.from(before, 0, budget), indexes.extract.from(after, 0, budget)];
+  const changed = indexes.defs.filter((index) => !hasSameValues(index, old, updated, budget));
+  chargeEntries(changed, old, budget);
+  chargeEntries(changed, updated, budget);
+  return budget.steps;
+}
+
+/** Most updates do not change indexed fields. */
+export function hasSameValues(index: IndexDef, old: Document, updated: Document, budget?: Budget): boolean {
+  return index.fields.every((field) => {
+    const [a, b] = [indexedValue(index, old, field), indexedValue(index, updated, field)];
+    budget?.charge(stepsOver(a));
+    return a === b || (a !== undefined && b !== undefined && compareValues(a, b) === 0);
+  });
 }
 
 /** The part of `indexingSteps` that follows the decoding. */
@@ -71,7 +92,7 @@ export function chargeEntries(defs: readonly IndexDef[], document: Document, bud
       folded.push(value);
       for (const member of members) if (typeof member === "string") budget.charge(foldSteps(member));
     }
-    budget.charge(Math.min(entries, entriesPerRow) * steps.perEntry);
+    budget.charge(Math.min(entries, entriesPerRow) * (index.values === undefined ? steps.perEntry : steps.perClaim));
   }
 }
 

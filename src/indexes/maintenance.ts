@@ -6,8 +6,7 @@ import { type Bytes, byteText, emptyBytes, sameBytes } from "../kernel/bytes.js"
 import type { StoreWrite } from "../kernel/effect.js";
 import type { Budget } from "../query/budget.js";
 import type { Document } from "../query/query.js";
-import type { IndexDef } from "../table/table.js";
-import { chargeEntries, entryValues, type Indexes, indexedValue, withFormerEntries } from "./entries.js";
+import { chargeEntries, entryValues, hasSameValues, type Indexes, withFormerEntries } from "./entries.js";
 
 /** `before` returns the stored value for a row key. Omit it if all rows are new. */
 export function indexWrites(
@@ -22,10 +21,11 @@ export function indexWrites(
     const stored = before?.(key);
     const old = stored === undefined ? undefined : indexes.extract.from(stored, documentStart, budget);
     const updated = value === undefined ? undefined : indexes.extract.from(value, documentStart, budget);
-    for (const document of [old, updated]) if (budget && document) chargeEntries(indexes.defs, document, budget);
+    const changed =
+      old && updated ? indexes.defs.filter((def) => !hasSameValues(def, old, updated, budget)) : indexes.defs;
+    for (const document of [old, updated]) if (budget && document) chargeEntries(changed, document, budget);
     const position = positionOfRowKey(key);
-    for (const def of indexes.defs) {
-      if (old !== undefined && updated !== undefined && areSame(def, old, updated)) continue;
+    for (const def of changed) {
       const current = old === undefined ? [] : entryValues(def, old);
       const removed = old === undefined ? current : withFormerEntries(def, old, current);
       // Of several spellings, it is unknown which ones have an entry.
@@ -39,11 +39,6 @@ export function indexWrites(
     }
   }
   return entries;
-}
-
-/** Fast path: most updates do not change indexed fields. */
-function areSame(index: IndexDef, old: Document, updated: Document): boolean {
-  return index.fields.every((field) => indexedValue(index, old, field) === indexedValue(index, updated, field));
 }
 
 /** All index entries of a row. */

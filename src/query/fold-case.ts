@@ -26,7 +26,7 @@ export function remembering(fold: (text: string) => string): (text: string) => s
   const known = new Map<string, string>();
   let size = 0;
   return (text) => {
-    if (text.length < longRunLength && !nonAscii.test(text)) return fold(text);
+    if (!nonAscii.test(text)) return fold(text);
     const found = known.get(text);
     if (found !== undefined) return found;
     if (size > rememberedCharacters) {

@@ -120,6 +120,16 @@ describe("shard: bounded work", function () {
     assert.deepEqual([node.outcome(batch), node.entries], ["TOO_LARGE", 30 * 16 * 64]);
   });
 
+  it("does not count the index entries that a batch leaves unchanged", () => {
+    const node = withRows(0);
+    node.index(...indexes);
+    node.assign(2, "n1", []);
+    node.exec(...indexedPuts(1));
+    const job = node.exec(batchOf("all", times(500, (n) => write("update", "k0", { n }, "")).flatMap(stepsOf)));
+    advance(node, () => node.result(job) !== undefined);
+    assert.equal(node.result(job)?.op, "write");
+  });
+
   it("builds costly indexes a few rows at a time", () => {
     const node = withRows(0);
     node.exec(...indexedPuts(30));
