@@ -1,9 +1,9 @@
 // Compares the positions of an opening primary, its peers and the end of its log, for `promote.ts`.
 
 import { supports } from "../../src/config/versions.js";
-import { mayHaveLostWrites } from "../../src/fragment/lost-versions.js";
 import { isConsistent } from "../../src/fragment/replica.js";
 import { sameBytes } from "../../src/kernel/bytes.js";
+import { mayHaveLostWrites } from "../../src/kernel/lost-versions.js";
 import { streamSeqOf } from "../../src/names/log-segments.js";
 import type { NodeId } from "../../src/names/subjects.js";
 import type { ReplicaPosition } from "../../src/protocol/peer.js";

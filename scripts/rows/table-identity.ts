@@ -3,8 +3,8 @@
 
 import * as z from "zod";
 import { type Client, FaultError, type TableInfo } from "../../cluster/client/index.js";
-import { mayHaveLostWrites } from "../../src/fragment/lost-versions.js";
 import { fault } from "../../src/kernel/fault.js";
+import { mayHaveLostWrites } from "../../src/kernel/lost-versions.js";
 import { withRetries } from "./retry.js";
 
 export const tableIdentitySchema = z.object({

@@ -1,9 +1,9 @@
 // Builds the view with which a ledger continues after it has lost records.
 // Its sequence, term, epochs, next ids and first LSNs exceed all that the lost records or the replaced ledger can have used.
 
-import { recordsSince, skippedEpochs } from "../../../src/fragment/lost-versions.js";
 import type { Hash } from "../../../src/kernel/hash.js";
 import { invariant } from "../../../src/kernel/invariant.js";
+import { recordsSince, skippedEpochs } from "../../../src/kernel/lost-versions.js";
 import { afterLostTables } from "../../../src/ledger/first-lsn.js";
 import { applyEvent } from "../../../src/ledger/fold.js";
 import { beginHistory } from "../../../src/ledger/history.js";

@@ -6,13 +6,13 @@
 // - Batches start with one row, and grow as far as the time allows.
 // - A batch that fails is halved until the row at fault is alone, so an update stops exactly before that row.
 
-import { mayHaveLostWrites } from "../../../src/fragment/lost-versions.js";
 import { digestOf } from "../../../src/fragment/request-digest.js";
 import { batchGrowth, firstBatchRows, nextBatchRows } from "../../../src/kernel/batch-size.js";
 import { emptyBytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { Effects } from "../../../src/kernel/effect.js";
 import { type Fault, fault, ok, retryOf } from "../../../src/kernel/fault.js";
+import { mayHaveLostWrites } from "../../../src/kernel/lost-versions.js";
 import { progressTableOf } from "../../../src/ledger/lookup.js";
 import { unsupportedByCluster } from "../../../src/ledger/node-versions.js";
 import { newTransactionId } from "../../../src/query/phase.js";

@@ -14,7 +14,7 @@ import { createRowCheck } from "../../../scripts/rows/row-check.js";
 import { lossSince } from "../../../scripts/rows/table-identity.js";
 import { createTableRule } from "../../../scripts/rows/table-rules.js";
 import { limits } from "../../../src/config/limits.js";
-import { skippedEpochs } from "../../../src/fragment/lost-versions.js";
+import { skippedEpochs } from "../../../src/kernel/lost-versions.js";
 import { filterIn } from "../../../src/query/decode-parts.js";
 import { codeIn, pageText, rowsUnder } from "../../project/docs/pages.js";
 import { docs, refused, textKey, types } from "./import-support.js";
