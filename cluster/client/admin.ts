@@ -247,10 +247,7 @@ export class Admin {
   async removeUser(user: string): Promise<void> {
     await this.ask("removeUser", { user });
   }
-  /**
-   * Generates a new password and closes connections that use the old one. To know the password even if the reply is
-   * lost, give it as `pass`: 18 random bytes in URL-safe base 64.
-   */
+  /** Sets a random password, or `pass` (18 random bytes in URL-safe base 64), and closes the user's connections. */
   async rotateUser(user: string, options: { readonly pass?: string } = {}): Promise<UserLogin> {
     return (await this.ask("rotateUser", { ...options, user })) as unknown as UserLogin;
   }

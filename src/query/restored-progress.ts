@@ -2,9 +2,9 @@
 // recorded, so the row names that table as its origin until the update advances again.
 
 import * as z from "zod";
-import { mayHaveLostWrites, skippedEpochs } from "../fragment/lost-versions.js";
 import { ok, type Result } from "../kernel/fault.js";
 import type { Hash } from "../kernel/hash.js";
+import { mayHaveLostWrites, skippedEpochs } from "../kernel/lost-versions.js";
 import { positionOf } from "../table/key.js";
 import type { TableDef } from "../table/table.js";
 import { toBase64Url } from "./base64.js";
