@@ -6,9 +6,9 @@
 import { predictiveCooldownMs } from "../config/policy.js";
 import { Budget } from "./budget.js";
 import type { Part } from "./load-model.js";
-import { type Need, needOf } from "./need.js";
+import { burstSafeShare, type Need, needOf } from "./need.js";
 import type { Objective } from "./objective.js";
-import { present } from "./periods.js";
+import { present, usesForecasts } from "./periods.js";
 import { isRoleFirst, priceOf } from "./price.js";
 
 /** Why a part leaves its home. */
@@ -207,7 +207,9 @@ export class Search {
     const ledBy = (to: number, gone?: number): number[] => [to, ...places.filter((one) => one !== to && one !== gone)];
     const mayHandOver = isPrimary && model.policy.budget.handOversPerRound > 0;
     const found = mayHandOver ? places.filter((to) => this.mayGain(need, to)).map((to) => ledBy(to)) : [];
-    if (this.isStopgap) return found;
+    // An imbalance on a node with room to spare often ends before a copy does.
+    const hasRoom = !need.isOverload && need.utilization <= burstSafeShare * model.policy.fullShare;
+    if (this.isStopgap || (hasRoom && usesForecasts(model.policy))) return found;
     const isDistorted = model.input.isResizing === true && !need.isUrgent;
     const obstacle = isDistorted ? "nodes are being filled or drained" : this.budget.obstacleTo(part, need.node);
     if (obstacle !== undefined) {

@@ -169,13 +169,14 @@ function partsIn(
   const byKeys = sharesOfKeys(view, table.id, positions);
   const rowsOf = (fragment: FragmentView): number =>
     fragments.length === 1 ? 1 : rowsIn(round, fragment, ranges, known.counts, mayAsk);
-  const seconds = Math.min(...usual.map((one) => one.seconds || Infinity));
+  // A fragment that has not been measured yet would seem idle.
+  const seconds = Math.min(...usual.map((one) => one.seconds));
   const shares =
     positions.length > 0
       ? fragments.map(({ id }) => (byKeys.get(id) ?? 0) / positions.length)
       : blendedShares(
           fragments.map(rowsOf),
-          usual.map((one) => (one.qps > 0 ? one.qps * seconds : 0)),
+          usual.map((one) => one.qps * seconds),
         );
   return fragments.flatMap(({ id }, at) => {
     const own = qps * (shares[at] ?? 0);
