@@ -27,7 +27,7 @@ export interface Need {
 /** Differences in utilization below this are errors of measurement, and have no effect on latency. */
 export const noiseShare = 0.03;
 /** A node whose load is known to stay within this fraction of its limit also has room for unexpected bursts. */
-export const burstSafeShare = 0.6;
+const burstSafeShare = 0.6;
 
 export function needOf(objective: Objective, node: number, hasBegun: boolean): Need | undefined {
   const { model } = objective;

@@ -6,7 +6,7 @@
 import { predictiveCooldownMs } from "../config/policy.js";
 import { Budget } from "./budget.js";
 import type { Part } from "./load-model.js";
-import { burstSafeShare, type Need, needOf } from "./need.js";
+import { type Need, needOf } from "./need.js";
 import type { Objective } from "./objective.js";
 import { present, usesForecasts } from "./periods.js";
 import { isRoleFirst, priceOf } from "./price.js";
@@ -39,6 +39,7 @@ const destinationsTried = 3;
 const maxSteps = 256;
 const passes = 3;
 const refusalsPerNode = 4;
+const nearlyFullShare = 0.9;
 const similarShare = 0.98;
 /** A part is not worth a step below this fraction of the load of its node's average part. */
 const crumbShare = 0.1;
@@ -207,9 +208,7 @@ export class Search {
     const ledBy = (to: number, gone?: number): number[] => [to, ...places.filter((one) => one !== to && one !== gone)];
     const mayHandOver = isPrimary && model.policy.budget.handOversPerRound > 0;
     const found = mayHandOver ? places.filter((to) => this.mayGain(need, to)).map((to) => ledBy(to)) : [];
-    // An imbalance on a node with room to spare often ends before a copy does.
-    const hasRoom = !need.isOverload && need.utilization <= burstSafeShare * model.policy.fullShare;
-    if (this.isStopgap || (hasRoom && usesForecasts(model.policy))) return found;
+    if (this.isStopgap || !this.isWorthCopies(need)) return found;
     const isDistorted = model.input.isResizing === true && !need.isUrgent;
     const obstacle = isDistorted ? "nodes are being filled or drained" : this.budget.obstacleTo(part, need.node);
     if (obstacle !== undefined) {
@@ -230,6 +229,13 @@ export class Search {
       if (found.length > before && --left === 0) break;
     }
     return found;
+  }
+
+  /** A present imbalance often ends before a copy does. A forecast will tell if it matters. */
+  private isWorthCopies({ node, worst, isOverload, utilization }: Need): boolean {
+    const { policy, nodes } = this.objective.model;
+    if (isOverload || worst !== present || nodes[node]?.isSaturated === true || !usesForecasts(policy)) return true;
+    return utilization > nearlyFullShare * policy.reactive.overloadShare;
   }
 
   private weigh(part: Part, next: readonly number[], { deadlineMs }: Need): Step {

@@ -113,12 +113,12 @@ describe("plan: measured capacity", () => {
   });
 
   it("splits only to enable a move", () => {
-    assert.deepEqual(actionsFor({ n1: [60], n2: [60] }, []), []);
-    assert.deepEqual(actionsFor({ n1: [60], n2: [5] }, []), ["split"]);
+    assert.deepEqual(actionsFor({ n1: [80], n2: [80] }, []), []);
+    assert.deepEqual(actionsFor({ n1: [80], n2: [5] }, []), ["split"]);
   });
 
   it("does not split during a resize", () => {
-    assert.deepEqual(actionsFor({ n1: [60], n2: [5] }, [], {}, true), []);
+    assert.deepEqual(actionsFor({ n1: [80], n2: [5] }, [], {}, true), []);
   });
 
   it("keeps equal nodes equal beside a small node with a more certain, lower estimate", () => {
