@@ -5,6 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Client, Row } from "../../../cluster/client/index.js";
 import { readCatalog } from "../../../scripts/backup/continuous/catalog.js";
 import { checkRestore } from "../../../scripts/backup/restore.js";
+import { limits } from "../../../src/config/limits.js";
+import { skippedEpochs } from "../../../src/kernel/lost-versions.js";
 import { exportedProgress } from "../../../src/query/restored-progress.js";
 import { type Site, simulate } from "./simulated.js";
 import { backUp, restore } from "./support.js";
