@@ -26,6 +26,7 @@ export interface KnownEvent {
   readonly window: ProfileWindow | undefined;
   preview: Preview | undefined;
   previewedMs: number;
+  previewedSeq: number;
 }
 
 export interface OutlookMemory<Round> {

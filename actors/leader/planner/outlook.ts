@@ -10,7 +10,7 @@ import type { Context } from "../../../src/kernel/context.js";
 import type { Preview } from "../../../src/plan/preview.js";
 import type { AnnouncedEvent, PlannedLoads } from "../../../src/protocol/plan-report.js";
 import { timeOfDay } from "../../../src/text/moment.js";
-import { adviceOf } from "../planner.js";
+import { adviceOf, policyOf } from "../planner.js";
 import { effectivePolicy } from "../policy-trial.js";
 import { declaredProfiles } from "../profiles.js";
 import type { LeaderState, Round } from "../state.js";
@@ -23,6 +23,8 @@ const maxEvents = 20;
 const reachMs = 366 * 86_400_000;
 /** The previews of one round, and the fragments that they may plan together. */
 const previewBudget = { count: 4, fragments: 2000 } as const;
+/** The age of a preview, in rounds, at which it is refreshed: after a change of placement, and without one. */
+const previewRounds = { min: 0.5, max: 6 } as const;
 /** A fragment carries an event if it gets this share of the added load. */
 const minSpreadShare = 0.01;
 /** A less likely overload is shown in the plan, but is no warning. */
@@ -73,7 +75,7 @@ function nextWindows(state: LeaderState, wallMs: number): { known: KnownEvent; w
     const known = outlook.events.get(name);
     if (known?.profile === profile && (known.window?.toMs ?? Number.POSITIVE_INFINITY) > wallMs) continue;
     const [window] = windowsOf(profile, wallMs, wallMs + reachMs, 1);
-    outlook.events.set(name, { profile, window, preview: undefined, previewedMs: 0 });
+    outlook.events.set(name, { profile, window, preview: undefined, previewedMs: 0, previewedSeq: 0 });
   }
   return [...outlook.events.values()]
     .flatMap((known) => (known.window === undefined ? [] : { known, window: known.window }))
@@ -86,16 +88,23 @@ function refreshPreviews(state: LeaderState, events: readonly KnownEvent[], cont
   const { last } = state.planner;
   const summary = last && summaryOf(state, last);
   const budget = Math.min(previewBudget.count, Math.ceil(previewBudget.fragments / state.tail.view.fragments.size));
-  // Rounds follow each other quickly while a plan is carried out.
-  const freshMs = last && Math.min(last.plan.atMs, context.wallMs - last.policy.roundMs / 2);
   const stale = events
-    .filter(({ previewedMs }) => freshMs === undefined || previewedMs < freshMs)
+    .filter((event) => isStale(state, event, context.wallMs))
     .sort((a, b) => a.previewedMs - b.previewedMs);
   for (const event of stale.slice(0, budget)) {
     if (summary !== undefined && event.preview !== undefined && summary.previews++ >= budget) return;
     event.preview = previewProfile(state, event.profile, context);
     event.previewedMs = context.wallMs;
+    event.previewedSeq = state.tail.view.seq;
   }
+}
+
+function isStale({ planner, tail: { view } }: LeaderState, event: KnownEvent, wallMs: number): boolean {
+  const { preview, previewedMs, previewedSeq } = event;
+  if (preview === undefined) return true;
+  if (planner.last !== undefined && previewedMs >= planner.last.plan.atMs) return false;
+  const hasChanged = preview.unknown !== undefined || previewedSeq !== view.seq;
+  return wallMs - previewedMs >= policyOf(view).roundMs * (hasChanged ? previewRounds.min : previewRounds.max);
 }
 
 /** Steps are cut at the start of an event, so its load is the difference between two steps. */

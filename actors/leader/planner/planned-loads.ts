@@ -8,15 +8,15 @@ import type { FragmentLoads } from "./outlook-memory.js";
 
 const maxListed = 64;
 
-/** Each fragment's load in queries per second. The planner's own unit also counts the work of followers. */
-export function fragmentLoads({ input }: Round): FragmentLoads[] {
+/** Each fragment's load in queries per second. With measured capacities, the planner's unit also counts followers. */
+export function fragmentLoads({ input, workload }: Round): FragmentLoads[] {
   const { loads, fragments, grid } = input;
   let [own, followed] = [0, 0];
   for (const [at, { followerShare = 0, places }] of fragments.entries()) {
     own += loads.now(at);
     followed += loads.now(at) * followerShare * (places.length - 1);
   }
-  const scale = own > 0 ? 1 + followed / own : 1;
+  const scale = workload.isMeasured && own > 0 ? 1 + followed / own : 1;
   const upper = new Float32Array(grid.endsMs.length);
   return fragments.map(({ id, table = "", places: [primary = ""] }, at) => {
     const mean = new Float32Array(grid.endsMs.length);

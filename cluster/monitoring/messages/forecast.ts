@@ -107,7 +107,9 @@ export function plannerSentences(
       ? []
       : [`The planner uses the current load for ${untrusted.length} of these series. For example, ${first.why}.`]),
     ...(differs
-      ? [`The planner expects a peak of ${short(peak.load)} at ${timeOfDay(total.atMs + peak.at * stepMs)}.`]
+      ? [
+          `In this period the planner expects up to ${short(peak.load)}, at ${timeOfDay(total.atMs + peak.at * stepMs)}.`,
+        ]
       : []),
     ...eventSentences(own),
   ];

@@ -149,7 +149,7 @@ describe("the planner's loads", () => {
     assert.deepEqual(column, [225, 400, undefined]);
     assert.deepEqual(plannerSentences(forecast, plan, column), [
       "The planner uses the current load for 1 of these series. For example, the load pattern has changed.",
-      "The planner expects a peak of 400 at 15:43Z.",
+      "In this period the planner expects up to 400, at 15:43Z.",
       eventOf(fitting).text,
     ]);
     assert.deepEqual(plannerSentences(forecast, planWith([]), [52, 50]), []);
