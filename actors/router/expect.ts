@@ -109,6 +109,9 @@ function preview(
     const nodes = [...(view?.nodes.values() ?? [])].filter(({ state, draining }) => state === "up" && !draining).length;
     const isActive = previews.some(({ usualRate }) => usualRate > 0);
     const warnings = [...rowWarnings(profile, emptyTables), ...(isActive ? [] : groupWarnings(ports, profile))];
+    const { length } = locations.views();
+    if (length > 1 && previews.some(({ fits, unknown }) => !fits && unknown === undefined))
+      warnings.push(`each of the ${length} control partitions plans with an equal share of every node`);
     return then({ profile, window, previews, quotas: answers[0]?.quotas ?? [], nodes, warnings }, later);
   };
   return mapConcurrently(partitions, ask, combine, context);

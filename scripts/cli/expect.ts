@@ -15,6 +15,8 @@ import { visible } from "./terminal.js";
 
 type Flags = CommonOptions & Partial<Omit<ExpectOptions, "table">> & { readonly table?: readonly string[] };
 
+const maxSteps = 24;
+
 export function addExpectCommands(program: Command): void {
   const expect = withCommon(commandOf(program, "expect"))
     .option("--tenant <name>", "the tenant whose load rises")
@@ -102,7 +104,8 @@ export function expectedText(expected: ExpectedLoad, timeZone = localZone()): st
   const lines = [
     `${group === "*" ? "all groups" : group} on ${tables.join(", ")}: ${amount} from ${when}`,
     expected.summary,
-    ...timed.map(({ startMs, text }) => `  ${timeText(startMs, timeZone)}  ${text}`),
+    ...timed.slice(0, maxSteps).map(({ startMs, text }) => `  ${timeText(startMs, timeZone)}  ${text}`),
+    ...(timed.length > maxSteps ? [`  and ${timed.length - maxSteps} more steps, which --json lists`] : []),
     ...expected.quotas.map(({ text }) => `quota: ${text}`),
     ...expected.warnings.map((text) => `warning: ${text}`),
   ];
