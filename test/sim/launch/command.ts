@@ -1,7 +1,7 @@
 // `npm run simulate -- --launch`: runs the launches of a range of seeds, and prints a line for each and a summary.
 
 import { Piscina } from "piscina";
-import { type LaunchCase, launchCases } from "./scenario.js";
+import type { LaunchCase } from "./scenario.js";
 import type { LaunchJob, LaunchReport } from "./seed.js";
 
 export interface LaunchOptions {
@@ -14,9 +14,9 @@ export interface LaunchOptions {
   readonly trace?: boolean | undefined;
 }
 
-export const seedFile = new URL("./seed.js", import.meta.url).href;
+const seedFile = new URL("./seed.js", import.meta.url).href;
 
-export function launchJobs(first: number, last: number, cases: readonly LaunchCase[] = launchCases): LaunchJob[] {
+export function launchJobs(first: number, last: number, cases: readonly LaunchCase[]): LaunchJob[] {
   return Array.from({ length: last - first + 1 }, (_, at) => ({
     seed: first + at,
     case: cases[(first + at) % cases.length] ?? "announced",
