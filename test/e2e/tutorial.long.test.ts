@@ -137,7 +137,7 @@ describe("tutorial", () => {
     assert.match(loaded, /2,?000 rows/);
     assert.match(said, /^tenant:acme on shop: 450 more requests\/s from /m);
     assert.match(said, promised(tutorial, "Announce a launch"));
-    assert.ok(new Set(said.match(/"acme\/\d+"/g)).size >= 2, said);
+    assert.ok(new Set(said.match(/(?<=^\d+ +shop +\S+ +)n\d/gm)).size >= 3, said);
   });
 
   it("survives the kill of a node", async () => {
