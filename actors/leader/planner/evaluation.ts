@@ -16,7 +16,9 @@ const judgedAtOnce = 16;
 
 export function evaluateMoves(state: LeaderState, draft: Draft, round: Round, { wallMs }: Context): void {
   const slotMs = state.planner.slotMs[0] ?? 0;
-  const due = draft.view.pastMoves.filter((move) => isDue(move, wallMs, slotMs)).slice(0, judgedAtOnce);
+  // A copy may have ended long before the declared load that it is for.
+  const isAhead = round.model.periods.some(({ kind, beginMs }) => kind === "declared" && beginMs > 0);
+  const due = draft.view.pastMoves.filter((move) => isDue(move, wallMs, slotMs) && !(isAhead && move.deadlineMs > 0)).slice(0, judgedAtOnce);
   for (const move of due) {
     const verdict = verdictOf(round.model, move);
     if (verdict !== undefined) draft.emit({ kind: "moveJudged", move: move.id, atMs: wallMs, verdict });

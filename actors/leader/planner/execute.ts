@@ -110,11 +110,23 @@ function beginAction(state: LeaderState, draft: Draft, round: Round, action: Act
         by: plannerName,
         why,
         startedMs: context.wallMs,
-        deadlineMs: deadlineMs > context.wallMs ? deadlineMs : 0,
+        deadlineMs: deadlineMs > context.wallMs ? paceOf(round, action, context.wallMs) : 0,
       };
       for (const event of startOf(state, draft, fragment, move, context)) draft.emit(event);
     }
   }
+}
+
+/**
+ * When a move should end. A copy may slow down until then, so it gets only its part of the time that the copies
+ * queued for the same peak have together.
+ */
+function paceOf({ plan, policy }: Round, action: Action, wallMs: number): number {
+  const { kind, deadlineMs, lastsMs } = action;
+  if (kind === "handOver") return deadlineMs;
+  const queued = plan.actions.filter((other) => other.bytes > 0 && other.deadlineMs === deadlineMs);
+  const queueMs = Math.max(lastsMs, ...queued.map((other) => other.startMs + other.lastsMs - wallMs));
+  return wallMs + Math.ceil(((deadlineMs - wallMs) * lastsMs) / queueMs / policy.prices.haste);
 }
 
 /** Removes a replica that was added for reads, and lowers the desired count accordingly. */
