@@ -109,21 +109,16 @@ export const policySchema = lazily(() =>
      * kv.range_split.by_load_merge_delay.
      */
     splitCoolDownMs: ms(30 * dayMs).default(300_000),
-    /**
-     * A fragment whose load exceeds this share of its node's capacity is split. Optional because version 0.1 lacks it.
-     * The default of 0.1 worked best for the reactive policy. CockroachDB's kv.range_split.load_cpu_threshold (half a
-     * core) is a tenth of five cores; TiKV's split.region-cpu-overload-threshold-ratio is a quarter of the read
-     * threads.
-     */
+    /** If set, a fragment whose load exceeds this share of its node's capacity is split even if it fits. */
     splitShare: share(0.01, 1).optional(),
     /**
      * Halves are merged when their total load is below this share of `splitShare`, as in CockroachDB's merge queue.
      * Default: 0.5.
      */
     joinShare: share(0, 0.9).optional(),
-    /** Minimum reduction in overload probability, summed over the forecast steps, that justifies an action. */
+    /** The price of a handover in the planner's objective. A copy has twice that. */
     minimumGain: share(0.001, 1000).default(0.1),
-    /** Minimum risk reduction per GiB copied. */
+    /** The further price of each GiB copied. */
     minimumGainPerGib: share(0, 1000).default(0.02),
     /** A forecast is ignored once it is this many slots old. */
     staleSlots: z.number().min(1).max(1000).default(3),

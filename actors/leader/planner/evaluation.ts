@@ -18,7 +18,9 @@ export function evaluateMoves(state: LeaderState, draft: Draft, round: Round, { 
   const slotMs = state.planner.slotMs[0] ?? 0;
   // A copy may have ended long before the declared load that it is for.
   const isAhead = round.model.periods.some(({ kind, beginMs }) => kind === "declared" && beginMs > 0);
-  const due = draft.view.pastMoves.filter((move) => isDue(move, wallMs, slotMs) && !(isAhead && move.deadlineMs > 0)).slice(0, judgedAtOnce);
+  const due = draft.view.pastMoves
+    .filter((move) => isDue(move, wallMs, slotMs) && !(isAhead && move.deadlineMs > 0))
+    .slice(0, judgedAtOnce);
   for (const move of due) {
     const verdict = verdictOf(round.model, move);
     if (verdict !== undefined) draft.emit({ kind: "moveJudged", move: move.id, atMs: wallMs, verdict });

@@ -5,6 +5,7 @@ import { createForecastCache } from "../../../actors/forecaster/forecast-cache.j
 import { buildLoadForecast, type LoadForecast, stepsAt } from "../../../actors/leader/planner/load-forecast.js";
 import { decodePolicy, defaultPolicy } from "../../../src/config/policy.js";
 import { horizonSteps } from "../../../src/forecast/horizons.js";
+import type { Profile } from "../../../src/forecast/profile.js";
 import { quantileCount, quantileLevels } from "../../../src/forecast/quantiles.js";
 import { quietForecaster, type SeriesNews } from "../../../src/protocol/forecast.js";
 import { goodRecord } from "../../src/forecast/records.js";
@@ -93,6 +94,25 @@ describe("the planner's load forecast", () => {
       close(loadForecast.nowTotal, expected);
       close(upperOf(loadForecast), expected);
     });
+
+  it("adds declared load once, whether or not the forecast is trusted, and at its exact times", () => {
+    const forecastCache = createForecastCache(100);
+    const [fromMs, toMs] = [wallMs + 2.5 * slotMs, wallMs + 4 * slotMs];
+    const part = { qps: 500, load: 500, ranges: undefined, positions: [] };
+    const profile = { name: "sale" } as Profile;
+    const declarations = [{ profile, windows: [{ fromMs, toMs }], parts: new Map([[1, part]]), writeShare: 0 }];
+    // The forecaster has added its own estimate to the third and fourth slot.
+    const steps = newsOf().steps.fill(foreseen + 400, 2 * quantileCount, 4 * quantileCount);
+    const grid = stepsAt(wallMs, [slotMs], defaultPolicy(), [fromMs, toMs]);
+    for (const [record, usual] of [[goodRecord, foreseen], [young, now]] as const) {
+      const series = [newsOf({ steps, record, profiles: [{ name: "sale", trust: 0.8 }] })];
+      forecastCache.post({ forecaster, slotMs: [slotMs], models: [], series }, 0);
+      const { loads } = buildLoadForecast(forecastCache, [1], [slotMs], grid, wallMs, defaultPolicy(), 0, { declarations });
+      const mean = new Float32Array(loads.steps);
+      loads.summarise(0, 5, mean, new Float32Array(loads.steps));
+      assert.deepEqual([...mean.subarray(0, 6)].map((load) => Math.round(load - usual)), [0, 0, 0, 500, 500, 0]);
+    }
+  });
 
   it("treats missing recent load as zero", () => {
     assert.equal(told(newsOf({ recent: Float32Array.of(Number.NaN) })).nowTotal, 0);

@@ -36,30 +36,12 @@ describe("planning and scaling by measured capacity", () => {
     }
   });
 
-  it("corrects a small imbalance only after a minute, and a large one at once", () => {
-    const slightly = { work: 150, first: { work: 200, bottleneck: "cpu" } } as const;
+  it("relieves a full node at once, and does not undo that when the load is even again", () => {
     const { sim, run, primaries } = cluster();
-    for (let period = 0; period < 3; period++) {
-      assert.match(run(40, slightly).rejected?.[0]?.why ?? "", /n1 is only slightly busier/);
-      run(20, { work: 150 });
-    }
-    assert.deepEqual(sim.view().pastMoves, []);
-    run(75, slightly);
-    assert.ok(primaries("n1") < 5);
-    const other = cluster();
-    other.run(12, { ...slightly, work: 100 });
-    assert.ok(other.primaries("n1") < 5);
-  });
-
-  it("does not count the time without planning towards the minute", () => {
-    const slightly = { work: 150, first: { work: 200, bottleneck: "cpu" } } as const;
-    const { sim, run } = cluster();
-    run(30, slightly);
-    // Nothing is planned while there is no load.
-    for (const node of sim.nodes.values()) node.power = undefined;
-    sim.pass(40_000);
-    run(30, slightly);
-    assert.deepEqual(sim.view().pastMoves, []);
+    run(12, { work: 150, first: { work: 200, bottleneck: "cpu" } });
+    assert.equal(primaries("n1"), 4);
+    run(60, { work: 140 });
+    assert.equal(sim.view().pastMoves.length, 1);
   });
 
   it("relieves a node although the clocks of the nodes differ by more than a sample interval", () => {

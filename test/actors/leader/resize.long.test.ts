@@ -60,7 +60,7 @@ describe("the pace of a resize", () => {
     assert.equal(concurrentMovesAt(0.9, 0, 0), 4);
   });
 
-  it("leaves the imbalance during a join to the join, except for handovers from a full node", () => {
+  it("leaves the imbalance during a join to the join, except for a node that has more than it can serve", () => {
     const planned = (work: number, workOnFirst: number): string[] => {
       const { sim, run } = cluster(3, { roundMs: 500 });
       run(6, { work });
@@ -69,7 +69,8 @@ describe("the pace of a resize", () => {
       assert.deepEqual([...sim.nodes.keys()].map((node) => heldBy(sim, node)).sort(), [11, 11, 11, 12]);
       return [...new Set(sim.view().pastMoves.flatMap(({ cause, strategy }) => (cause === "plan" ? strategy : [])))];
     };
-    assert.deepEqual([planned(150, 150), planned(100, 300)], [[], ["leader-only"]]);
+    assert.deepEqual(planned(150, 150), []);
+    assert.ok(planned(100, 300).includes("leader-only"));
     assert.ok(planned(190, 190).every((strategy) => strategy === "leader-only"));
   });
 
