@@ -74,13 +74,17 @@ export class Objective {
     return costs;
   }
 
-  /** The load terms of all nodes, in the periods that can cause an action. */
-  loadCost(): number {
-    const { nodes, periods } = this.model;
+  /** The load terms of all nodes beyond those of an even layout, in the periods that can cause an action. */
+  avoidableCost(): number {
+    const { model } = this;
     let total = 0;
-    for (const node of nodes.keys())
-      for (const [period, cost] of this.costsOf(node).entries()) if (periods[period]?.kind !== "past") total += cost;
-    return total;
+    for (const [period, { kind }] of model.periods.entries()) {
+      const mean = model.meanUtilizations[period] ?? 0;
+      if (kind === "past") continue;
+      for (const node of model.nodes.keys()) total += this.costsOf(node)[period] ?? 0;
+      for (const node of model.open) total -= this.cost(node, period, mean * model.capacityOf(node), 0);
+    }
+    return Math.max(0, total);
   }
 
   /** The price of the actions that take a part from its home to `places`. */

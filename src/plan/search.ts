@@ -76,12 +76,12 @@ export class Search {
     return this.objective.model.nodes.flatMap((_, node) => this.needOn(node, false) ?? []);
   }
 
-  /** The objective's load terms after the plan, plus the prices of its steps. */
+  /** The avoidable part of the objective's load terms after the plan, plus the prices of its steps. */
   cost(): number {
     const { objective } = this;
     return [...this.choices.keys()].reduce(
       (sum, one) => sum + objective.priceOf(one, one.places),
-      objective.loadCost(),
+      objective.avoidableCost(),
     );
   }
 

@@ -303,6 +303,7 @@ interface Weights {
   readonly upper: Float64Array;
 }
 const known = new Map<number, Weights>();
+const baseline = 100;
 
 /** Paths interpolate linearly between quantiles, so their mean and tail mean are weighted sums of quantiles. */
 function weightsFor(tail: number): Weights {
@@ -319,10 +320,11 @@ function weightsFor(tail: number): Weights {
 function levelsFrom(first: number): Float64Array {
   const weights = new Float64Array(quantileCount);
   for (let q = 0; q < quantileCount; q++) {
-    const unit = new Float64Array(quantileCount);
-    unit[q] = 1;
+    // Values are never negative, so a negative weight shows only above a baseline.
+    const unit = new Float64Array(quantileCount).fill(baseline);
+    unit[q] = baseline + 1;
     for (let path = first; path < pathCount; path++)
-      weights[q] = (weights[q] ?? 0) + valueAt(unit, 0, (path + 0.5) / pathCount) / (pathCount - first);
+      weights[q] = (weights[q] ?? 0) + (valueAt(unit, 0, (path + 0.5) / pathCount) - baseline) / (pathCount - first);
   }
   return weights;
 }

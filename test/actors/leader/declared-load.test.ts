@@ -66,7 +66,10 @@ describe("declared load", () => {
     measure(5, 10);
     assert.ok("done" in sim.admin({ kind: "setPolicy", change: { coolDownMs: 0 }, by: "ada" }));
     sim.pass(15_000);
-    declare(5 * minuteMs, { rates: { get: 85 }, targets: [{ table: "users", positions: [Uint8Array.of(0, 0, 0, 1)] }] });
+    declare(5 * minuteMs, {
+      rates: { get: 85 },
+      targets: [{ table: "users", positions: [Uint8Array.of(0, 0, 0, 1)] }],
+    });
     sim.pass(15_000);
     const primaries = (): string[] => fragments().map(({ primary, epoch }) => `${primary}@${epoch}`);
     const placed = primaries();

@@ -104,13 +104,21 @@ describe("the planner's load forecast", () => {
     // The forecaster has added its own estimate to the third and fourth slot.
     const steps = newsOf().steps.fill(foreseen + 400, 2 * quantileCount, 4 * quantileCount);
     const grid = stepsAt(wallMs, [slotMs], defaultPolicy(), [fromMs, toMs]);
-    for (const [record, usual] of [[goodRecord, foreseen], [young, now]] as const) {
+    for (const [record, usual] of [
+      [goodRecord, foreseen],
+      [young, now],
+    ] as const) {
       const series = [newsOf({ steps, record, profiles: [{ name: "sale", trust: 0.8 }] })];
       forecastCache.post({ forecaster, slotMs: [slotMs], models: [], series }, 0);
-      const { loads } = buildLoadForecast(forecastCache, [1], [slotMs], grid, wallMs, defaultPolicy(), 0, { declarations });
+      const { loads } = buildLoadForecast(forecastCache, [1], [slotMs], grid, wallMs, defaultPolicy(), 0, {
+        declarations,
+      });
       const mean = new Float32Array(loads.steps);
       loads.summarise(0, 5, mean, new Float32Array(loads.steps));
-      assert.deepEqual([...mean.subarray(0, 6)].map((load) => Math.round(load - usual)), [0, 0, 0, 500, 500, 0]);
+      assert.deepEqual(
+        [...mean.subarray(0, 6)].map((load) => Math.round(load - usual)),
+        [0, 0, 0, 500, 500, 0],
+      );
     }
   });
 

@@ -12,23 +12,42 @@ const anywhere = (key: Uint8Array): Uint8Array => key;
 describe("pieces of a sampled load", () => {
   it("have equal shares", () => {
     const pieces = piecesOf(keysOf(upTo(100)), 4, anywhere);
-    assert.deepEqual(pieces.map(({ from, share }) => [from?.[1], share]), [[undefined, 0.25], [25, 0.25], [50, 0.25], [75, 0.25]]);
+    assert.deepEqual(
+      pieces.map(({ from, share }) => [from?.[1], share]),
+      [
+        [undefined, 0.25],
+        [25, 0.25],
+        [50, 0.25],
+        [75, 0.25],
+      ],
+    );
   });
 
   it("isolate a hot key, and there is only one if that has nearly all of the load", () => {
     const hot = (times: number) => piecesOf(keysOf([...upTo(40), ...Array(times).fill(20)]), 5, anywhere);
-    assert.deepEqual(hot(60).map(({ from, isIndivisible }) => [from?.[1], isIndivisible]), [[undefined, false], [20, true], [21, false]]);
+    assert.deepEqual(
+      hot(60).map(({ from, isIndivisible }) => [from?.[1], isIndivisible]),
+      [
+        [undefined, false],
+        [20, true],
+        [21, false],
+      ],
+    );
     assert.deepEqual(hot(400), [{ from: undefined, share: 1, isIndivisible: true }]);
   });
 
   it("begin at distinct, allowed keys, and share the whole load", () => {
     fc.assert(
-      fc.property(fc.array(fc.nat(2000), { minLength: 1, maxLength: 200 }), fc.integer({ min: 2, max: 32 }), (numbers, count) => {
-        const pieces = piecesOf(keysOf(numbers), count, (key) => key.subarray(0, 1));
-        const starts = pieces.slice(1).map(({ from }) => (from?.length === 1 ? (from[0] ?? 0) : Number.NaN));
-        assert.ok(pieces.length <= count && starts.every((start, at) => start > (starts[at - 1] ?? 0)));
-        assert.ok(Math.abs(pieces.reduce((sum, { share }) => sum + share, 0) - 1) < 1e-9);
-      }),
+      fc.property(
+        fc.array(fc.nat(2000), { minLength: 1, maxLength: 200 }),
+        fc.integer({ min: 2, max: 32 }),
+        (numbers, count) => {
+          const pieces = piecesOf(keysOf(numbers), count, (key) => key.subarray(0, 1));
+          const starts = pieces.slice(1).map(({ from }) => (from?.length === 1 ? (from[0] ?? 0) : Number.NaN));
+          assert.ok(pieces.length <= count && starts.every((start, at) => start > (starts[at - 1] ?? 0)));
+          assert.ok(Math.abs(pieces.reduce((sum, { share }) => sum + share, 0) - 1) < 1e-9);
+        },
+      ),
     );
   });
 });

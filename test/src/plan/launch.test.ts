@@ -85,9 +85,14 @@ describe("plan: a launch", () => {
   });
 
   it("moves a piece to a node that is full afterwards, if less is shed", () => {
-    const fragments = [1, 2].map((id): CaseFragment => ({ id, places: ["n1", "n2"], load: () => 300, followerShare: 0 }));
+    const fragments = [1, 2].map(
+      (id): CaseFragment => ({ id, places: ["n1", "n2"], load: () => 300, followerShare: 0 }),
+    );
     const { actions } = planned(fragments, [], six.slice(0, 2), policyOf({ splits: false })).plan;
-    assert.deepEqual(actions.map(({ kind, startMs }) => [kind, startMs]), [["handOver", 0]]);
+    assert.deepEqual(
+      actions.map(({ kind, startMs }) => [kind, startMs]),
+      [["handOver", 0]],
+    );
   });
 
   it("hands pieces to followers while their copies wait for the budget", () => {
@@ -107,7 +112,10 @@ describe("plan: a launch", () => {
 
   it("says that a launch exceeds the cluster, and still spreads it in a bounded number of pieces", () => {
     const result = planned(tenants(), [peak("declared", 20_000)]);
-    assert.match(result.plan.findings[0]?.text ?? "", /demand is about 20110 queries\/s and capacity is 1020.*add nodes/);
+    assert.match(
+      result.plan.findings[0]?.text ?? "",
+      /demand is about 20110 queries\/s and capacity is 1020.*add nodes/,
+    );
     assert.ok((piecesIn(result)[0] ?? 0) <= 32);
     assert.ok(six.every((_, node) => result.after.utilization(node, result.after.periods.length - 1) >= 1));
   });

@@ -174,8 +174,8 @@ describe("plan: predictive", () => {
 
   it("tolerates imbalance if a trusted forecast leaves headroom for bursts", () => {
     const uneven = (load: number, isForecast: boolean): CaseFragment[] => [
-      steady(1, ["n1"], load, { isForecast }),
-      steady(2, ["n1"], load, { isForecast }),
+      steady(1, ["n1", "n3"], load, { isForecast }),
+      steady(2, ["n1", "n3"], load, { isForecast }),
       steady(3, ["n2"], 10, { isForecast }),
     ];
     assert.deepEqual(planFor(three, uneven(25, true), policyOf()).actions, []);
