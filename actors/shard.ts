@@ -36,7 +36,7 @@ import { checkQueues } from "./shard/invariants.js";
 import type { ReadJob, Slot } from "./shard/jobs.js";
 import { noteAccess } from "./shard/key-sample.js";
 import { listenerOf } from "./shard/listener.js";
-import { afterLoad, forReplication, inBackground, onLoaded } from "./shard/loading.js";
+import { afterLoad, forRelief, forReplication, onLoaded } from "./shard/loading.js";
 import { lockViewOf } from "./shard/lock-report.js";
 import { armLocks, loadLocks } from "./shard/locks.js";
 import { armOwnedRows } from "./shard/owned-rows.js";
@@ -179,7 +179,7 @@ const handlers: Handlers<ShardState, ShardMessage> = {
   scrubLog: (state) => startScrub(state),
   verify: (state, _message, context) => [...wantComparison(state), ...pump(state, context)],
   survey: (state, _message, context) =>
-    afterLoad(state, splitCountPlan(state), inBackground, context, () => onSplitCount(state)),
+    afterLoad(state, splitCountPlan(state), forRelief, context, () => onSplitCount(state)),
   neighbour: (state, _message, context) => onNeighbour(state, context),
   slice: (state, { id }, context) => onSlice(state, id, context),
   held: (state, _message, context) => {

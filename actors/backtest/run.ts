@@ -84,7 +84,7 @@ export function runBacktest(life: BacktestOptions): Outcome {
       loads: mixLoads(forecastSource.loads(steps, wallMs, policy), mixes),
     };
     simulated.peaks.observe(input, policy);
-    const { actions } = planRound({ ...input, scenarios: simulated.peaks.scenariosFor(input.fragments) }, policy);
+    const { actions } = planRound({ ...input, scenarios: simulated.peaks.scenariosFor(input) }, policy);
     if (actions.length === 0) return;
     const storedBytes = simulated.storedBytes();
     let bytes = 0;

@@ -176,12 +176,17 @@ function roundOf(state: LeaderState, view: ClusterView, context: Context, policy
   const input = {
     ...known,
     loads: isDayDue(planner, context.wallMs) && isSettled(own) ? { ...loads, day } : loads,
-    scenarios: [...scenarios, ...planner.peaks.scenariosFor(fragments)],
+    scenarios: [...scenarios, ...planner.peaks.scenariosFor(known)],
   };
   const { plan, before } = planOn(new LoadModel(input, policy));
-  const acting = planner.cpuLimits.isSettled(context.nowMs) ? plan : { ...plan, actions: [] };
+  // A cut stays in the plan until it has ended.
+  const cutting = (planner.last?.plan.actions ?? []).filter(
+    ({ kind, fragment }) => kind === "split" && planner.cutter.cuttingSince(fragment) !== undefined,
+  );
+  const named = withPeakTenants(state, view, plan).actions;
+  const actions = [...cutting, ...(planner.cpuLimits.isSettled(context.nowMs) ? named : [])];
   const round = { input, loadForecast, policy, workload, declarations, model: before };
-  return { ...round, plan: withPeakTenants(state, view, acting) };
+  return { ...round, plan: { ...plan, actions } };
 }
 
 /** The next day changes slowly, so it is planned once per slot of the long horizon, and while forecasts cause actions. */

@@ -65,12 +65,12 @@ export class Surveyor {
     if (!isSurveyRequest(body)) return undefined;
     const request = decodeSurveyRequest(body);
     if (!request.ok) return [rejected("peer request", request.fault.message), ...reply(from, { fault: request.fault })];
-    const { fragment, ranges, readsRows, withinMs } = request.value;
+    const { fragment, ranges, readsRows, minKeys, withinMs } = request.value;
     const prefix = replicas.get(fragment)?.prefix;
     if (prefix === undefined || this.queue.length >= maxJobs)
       return reply(from, { fault: fault("UNAVAILABLE", `fragment ${fragment} cannot be surveyed here now`) });
     const sampled = sampledKeys(this.keyLoads.get(fragment), request.value, nowMs);
-    if (sampled !== undefined && !readsRows) return answer(from, sampled);
+    if (sampled !== undefined && sampled.keys.length >= minKeys && !readsRows) return answer(from, sampled);
     const left = ranges.map(({ from: start, to }) => ({ from: start, to }));
     this.queue.push({ from, prefix, untilMs: nowMs + withinMs, sampled, ranges: left, keys: [], stride: 1, rows: 0 });
     return this.loading === undefined ? this.loadNext(nowMs) : none;

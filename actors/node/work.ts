@@ -1,7 +1,7 @@
 // Attributes the work and the disk reads of shards to fragments and client groups.
 
 import { type Effects, none } from "../../src/kernel/effect.js";
-import { addAnyCopy, addWork } from "../../src/load/counter.js";
+import { addAnyCopy, addDiskReads, addWork } from "../../src/load/counter.js";
 import { isForAnyCopy, kindOf } from "../../src/load/kinds.js";
 import { diskReadWork } from "../../src/load/work.js";
 import type { LoadRequest, WorkSink } from "../shard/jobs.js";
@@ -33,7 +33,7 @@ export function workSinkOf({ jobs, sampling }: NodeState): WorkSink {
 
 /** Charges a load to the operation or replica that needs it, and queues it in that one's flow. */
 export function onLoad(
-  { jobs, shards, shared, config, diskReads }: NodeState,
+  { jobs, shards, shared, config, diskReads, power }: NodeState,
   load: LoadRequest,
   nowMs: number,
 ): Effects {
@@ -44,7 +44,15 @@ export function onLoad(
   if (slot !== undefined) shared.work?.examined(slot, work, 0);
   else if (lane === "replication") shared.work?.applied(fragment, work, shard.assignment.primary === config.id);
   const job = slot && jobs.get(slot.job);
+  const cell = slot && job?.cells[slot.part]?.cell;
+  if (cell !== undefined) addDiskReads(cell, costOf(load.reads));
+  // Background work would starve on a disk that requests exhaust, and only the split can relieve it.
+  const isRelief = load.isRelief === true && power.power.pressure?.disk?.exhaustedBy === "reads";
   const { group, member } = (slot && job?.flows[slot.part]) ?? { group: "", member: shard.table.name };
   const deadlineAtMs = slot === undefined ? Number.POSITIVE_INFINITY : (job?.deadlineAtMs ?? nowMs);
-  return diskReads.add(load, { group, member, shard: shard.actor, deadlineAtMs }, nowMs);
+  return diskReads.add(
+    isRelief ? { ...load, lane: "replication" } : load,
+    { group, member, shard: shard.actor, deadlineAtMs },
+    nowMs,
+  );
 }

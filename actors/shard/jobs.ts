@@ -39,6 +39,8 @@ export interface LoadPurpose {
   readonly lane: "request" | "replication" | "background";
   /** The operation that waits. A load without one is never rejected. */
   readonly slot?: Slot | undefined;
+  /** Background work that spreads the fragment's load. */
+  readonly isRelief?: boolean | undefined;
 }
 
 /** Work that waits for the disk; see `loading.ts`. */

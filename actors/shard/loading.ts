@@ -10,6 +10,7 @@ import type { Load, Loaded, LoadPurpose, LoadRequest } from "./jobs.js";
 import type { ShardState } from "./state.js";
 
 export const inBackground: LoadPurpose = { lane: "background" };
+export const forRelief: LoadPurpose = { lane: "background", isRelief: true };
 export const forReplication: LoadPurpose = { lane: "replication" };
 
 /** Returns false if the whole plan is cached. Otherwise `resume` is called once, in a later step. */
@@ -41,8 +42,8 @@ function requestNextStage({ wiring, config, tickets, loading, deferred }: ShardS
     if (reads.length === 0) continue;
     const ticket = tickets.next();
     loading.loads.set(ticket, load);
-    const { lane, slot } = load.purpose;
-    const message: LoadRequest = { kind: "load", fragment: config.fragment, ticket, reads, lane, slot };
+    const { lane, slot, isRelief } = load.purpose;
+    const message: LoadRequest = { kind: "load", fragment: config.fragment, ticket, reads, lane, slot, isRelief };
     deferred.push({ kind: "tell", to: config.parent, message });
     return true;
   }

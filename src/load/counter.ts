@@ -23,6 +23,8 @@ export interface CountedCell extends LoadCell {
   readonly anyCopyWork: number;
   /** The part of `work` that each follower repeats. */
   readonly applyWork: number;
+  /** Reads of its operations that missed the cache. */
+  readonly diskReads: number;
 }
 
 const field = { count: 0, bytes: 1, serviceMs: 2, work: 3, unserved: 4, unservedWork: 5 } as const;
@@ -30,7 +32,8 @@ const perKind = 6;
 const anyCopyAt = loadKinds.length * perKind;
 const anyCopyWorkAt = anyCopyAt + 1;
 const applyWorkAt = anyCopyAt + 2;
-const cellLength = anyCopyAt + 3;
+const diskReadsAt = anyCopyAt + 3;
+const cellLength = anyCopyAt + 4;
 const everyKind = loadKinds.map((_, kind) => kind);
 const writeKinds = everyKind.filter(isWrite);
 
@@ -58,6 +61,10 @@ export function addWork(cell: Cell, kind: number, work: number): void {
 export function addUnserved(cell: Cell, kind: number, count: number, estimatedWork: number): void {
   add(cell, kind * perKind + field.unserved, count);
   add(cell, kind * perKind + field.unservedWork, estimatedWork);
+}
+
+export function addDiskReads(cell: Cell, reads: number): void {
+  add(cell, diskReadsAt, reads);
 }
 
 export function addAnyCopy(cell: Cell, count = 1, work = count): void {
@@ -223,8 +230,16 @@ function countsOf(cell: Cell): Omit<CountedCell, "fragment" | "table" | "group">
     }));
   const unserved = Math.round(sumOf(cell, field.unserved));
   if (unserved > 0) ops.push({ kind: unservedKind, count: unserved, bytes: 0, serviceMs: 0 });
-  const [anyCopy = 0, anyCopyWork = 0, applyWork = 0] = cell.subarray(anyCopyAt);
-  return { ops, work: workIn(cell), unservedWork: sumOf(cell, field.unservedWork), anyCopy, anyCopyWork, applyWork };
+  const [anyCopy = 0, anyCopyWork = 0, applyWork = 0, diskReads = 0] = cell.subarray(anyCopyAt);
+  return {
+    ops,
+    work: workIn(cell),
+    unservedWork: sumOf(cell, field.unservedWork),
+    anyCopy,
+    anyCopyWork,
+    applyWork,
+    diskReads,
+  };
 }
 
 /** Whether the fragment has long been idle or has moved away. */

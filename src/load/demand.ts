@@ -5,6 +5,7 @@ import * as z from "zod";
 import type { Bytes } from "../kernel/bytes.js";
 import type { Immutable } from "../kernel/immutable.js";
 import type { CountedCell } from "./counter.js";
+import { unservedKind } from "./kinds.js";
 
 const amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
 
@@ -18,6 +19,8 @@ export const demandSchema = z.object({
   followerShare: amount,
   /** Name, `qps` and `work` of each recently active client group. */
   groups: z.array(z.tuple([z.string().max(256), amount, amount])),
+  /** For each of `groups`, the reads of a served query that miss the cache. Absent before 0.5, and if there are none. */
+  diskReads: z.array(amount).optional(),
   /** The upper bound of the keys that were measured; empty if there is none. Absent before 0.5. */
   to: z.custom<Bytes>((given) => given instanceof Uint8Array).optional(),
 });
@@ -31,9 +34,10 @@ const stepFactor = 1.4;
 const stepDeviations = 3;
 /** Work per second below which a group counts as idle. */
 const idleWork = 0.01;
+const minDiskReads = 0.001;
 
 export class DemandMeter {
-  private readonly groups = new Map<string, { queries: number; work: number }>();
+  private readonly groups = new Map<string, { queries: number; work: number; served: number; diskReads: number }>();
   private seconds = 0;
   private count = 0;
   private localWork = 0;
@@ -54,18 +58,22 @@ export class DemandMeter {
     this.count += count;
     this.localWork += localWork;
     this.seconds += Math.max(1, spanMs) / 1000;
-    for (const { group, ops, work, unservedWork, anyCopy, anyCopyWork, applyWork } of cells) {
-      const sums = this.groups.get(group) ?? { queries: 0, work: 0 };
+    for (const { group, ops, work, unservedWork, anyCopy, anyCopyWork, applyWork, diskReads } of cells) {
+      const sums = this.groups.get(group) ?? { queries: 0, work: 0, served: 0, diskReads: 0 };
       this.groups.set(group, sums);
       const onFollowers = anyCopyWork * (copies - 1);
       sums.queries += ops.reduce((sum, { count }) => sum + count, anyCopy * (copies - 1));
       sums.work += work + onFollowers;
+      sums.served += ops.reduce((sum, op) => sum + (op.kind === unservedKind ? 0 : op.count), 0);
+      sums.diskReads += diskReads;
       this.served += work - unservedWork + onFollowers;
       this.spread += anyCopyWork + onFollowers;
       this.applied += applyWork;
     }
     const groups = [...this.groups];
+    const diskReads = groups.map(([, sums]) => sums.diskReads / Math.max(1, sums.served));
     return {
+      ...(diskReads.some((reads) => reads >= minDiskReads) && { diskReads }),
       qps: groups.reduce((sum, [, { queries }]) => sum + queries, 0) / this.seconds,
       work: groups.reduce((sum, [, { work }]) => sum + work, 0) / this.seconds,
       spreadShare: this.served > 0 ? Math.min(1, this.spread / this.served) : 0,
@@ -78,6 +86,8 @@ export class DemandMeter {
     for (const [group, sums] of this.groups) {
       sums.queries *= factor;
       sums.work *= factor;
+      sums.served *= factor;
+      sums.diskReads *= factor;
       if (sums.work < idleWork * this.seconds) this.groups.delete(group);
     }
     this.seconds *= factor;

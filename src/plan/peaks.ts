@@ -1,5 +1,6 @@
 // Remembers the distinct peaks of the last day, so that the layout which served one is kept for its return.
 // - No remembered peak is covered by another. A peak that returns is replaced by its latest measurement.
+// - Loads are kept as shares of an average node's capacity, because that depends on the mix of requests at the time.
 // - Loads are compared fragment by fragment, and only large differences count, so noise does not add up.
 
 import type { Policy } from "../config/policy.js";
@@ -36,16 +37,17 @@ export class PeakMemory {
 
   /** Notes the current load. Call once per round. */
   observe({ nowMs, nodes, fragments, loads }: PlanInput, policy: Policy): void {
-    const capacity = nodes.reduce((sum, node) => sum + node.capacity, 0) / nodes.length;
-    const now: FragmentLoads = new Map(fragments.map(({ id }, at) => [id, loads.now(at)]));
+    const capacity = meanCapacity(nodes);
+    if (!(capacity > 0)) return;
+    const now: FragmentLoads = new Map(fragments.map(({ id }, at) => [id, loads.now(at) / capacity]));
     const total = [...now.values()].reduce((sum, load) => sum + load, 0);
     const exceeds = (one: FragmentLoads, other: FragmentLoads, share = differentShare): boolean => {
       let excess = 0;
       for (const id of now.keys()) {
         const [load, base] = [one.get(id) ?? 0, other.get(id) ?? 0];
-        if (load > differentRatio * base + negligibleShare * capacity) excess += load - base;
+        if (load > differentRatio * base + negligibleShare) excess += load - base;
       }
-      return excess > share * capacity;
+      return excess > share;
     };
     this.peaks = this.peaks.filter(({ seenMs }) => nowMs - seenMs < peakKeptMs(policy));
     for (const peak of this.peaks) peak.isPresent &&= !exceeds(peak.loads, now, 2 * differentShare);
@@ -64,12 +66,13 @@ export class PeakMemory {
   }
 
   /** The peaks that are not going on now. */
-  scenariosFor(fragments: readonly { readonly id: FragmentId }[]): Scenario[] {
+  scenariosFor({ nodes, fragments }: Pick<PlanInput, "nodes" | "fragments">): Scenario[] {
+    const capacity = meanCapacity(nodes) || 0;
     return this.peaks
       .filter(({ isPresent }) => !isPresent)
       .map(({ loads, hasRecurred }) => ({
         ...{ kind: hasRecurred ? "recurring" : "past", name: "", beginMs: 0, endMs: 0 },
-        loads: fragments.map(({ id }) => loads.get(id) ?? 0),
+        loads: fragments.map(({ id }) => capacity * (loads.get(id) ?? 0)),
       }));
   }
 
@@ -87,6 +90,11 @@ export class PeakMemory {
       loads.delete(right);
     }
   }
+}
+
+function meanCapacity(nodes: PlanInput["nodes"]): number {
+  const known = nodes.filter(({ capacity }) => capacity > 0);
+  return known.reduce((sum, { capacity }) => sum + capacity, 0) / known.length;
 }
 
 function partition<T>(items: readonly T[], isFirst: (item: T) => boolean): [T[], T[]] {

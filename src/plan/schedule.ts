@@ -106,8 +106,8 @@ function splitsOf(start: LoadModel, { search, reasons }: Layout, moves: readonly
     const action = {
       kind: "split",
       ...{ pieces, fragment: part.fragment.id, from: start.idOf(primary), bytes: 0, gain: 0 },
-      // The rows are read once for the survey, and about once more for counting the pieces' rows.
-      lastsMs: Math.ceil(Math.log2(pieces)) * prices.handOverMs + (2000 * part.bytes) / prices.copyBytesPerSecond,
+      // The rows may be read for the survey, and are then counted for the pieces.
+      lastsMs: (pieces * prices.handOverMs) / 2 + (2000 * part.bytes) / prices.copyBytesPerSecond,
       deadlineMs: Math.min(need?.deadlineMs ?? 0, ...deadlines),
       ...{ riskBefore: start.highestRisk(primary), riskAfter: model.highestRisk(primary), riskTo: 0 },
       cause: need?.cause ?? "present",

@@ -52,6 +52,8 @@ export class Search {
   /** The nodes whose relief has begun, and whether it was urgent then. */
   private readonly begun = new Map<number, boolean>();
   private readonly budget: Budget;
+  /** The nodes that needed relief for their present load before any step. */
+  private busyNow: ReadonlySet<number> | undefined;
   private steps = 0;
 
   /** `isStopgap`: only hand over primaries, and only from nodes that are about to shed requests. */
@@ -63,6 +65,7 @@ export class Search {
   }
 
   run(): this {
+    this.busyNow = new Set(this.needs().flatMap(({ node, first }) => (first === present ? node : [])));
     for (let pass = 0, before = -1; pass < passes && this.steps > before; pass++) {
       before = this.steps;
       this.relieveAll();
@@ -112,6 +115,8 @@ export class Search {
     if (this.objective.model.nodes[node]?.defersRelief === true) return undefined;
     const need = needOf(this.objective, node, hasBegun);
     if (this.isStopgap) return need?.isUrgent && need.cause === "present" ? need : undefined;
+    // An imbalance that the plan itself causes may never come about, because its steps may be for a later time.
+    if (need?.isOverload === false && need.first === present && this.busyNow?.has(node) === false) return undefined;
     return need?.isOverload && this.begun.get(node) ? { ...need, isUrgent: true } : need;
   }
 

@@ -19,7 +19,8 @@ const request = z.object({
   ranges: z.array(z.object({ from: bytesSchema, to: bytesSchema.optional() })).max(maxSurveyRanges),
   /** The load of interest is going on now. */
   isPresent: z.boolean(),
-  /** Read the rows even if enough requests have been sampled. */
+  /** The rows are read if fewer requests have been sampled, or if `readsRows` is set. */
+  minKeys: count,
   readsRows: z.boolean(),
   withinMs: amount,
 });

@@ -1,5 +1,7 @@
 // Cuts a fragment into many pieces: one survey finds the split keys, and the splits then follow each other without
 // waiting for a planning round.
+// - Pieces are cut off from the end. A split counts the rows after its key, so each row is then read only once, and a
+//   piece can move while the rest is still being cut.
 // - Each split is an ordinary one. If the leader changes, the next round plans for the pieces that exist by then.
 // - Without a survey, the fragment is split once, at the key that its primary chooses.
 
@@ -7,7 +9,7 @@ import type { Policy } from "../../../src/config/policy.js";
 import { coalesce, contains } from "../../../src/fragment/range.js";
 import { type Bytes, compareBytes } from "../../../src/kernel/bytes.js";
 import { isReshaping } from "../../../src/ledger/fold.js";
-import { fragmentAt, fragmentsIn } from "../../../src/ledger/lookup.js";
+import { fragmentAt } from "../../../src/ledger/lookup.js";
 import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
 import { type Piece, piecesOf } from "../../../src/load/key-shares.js";
 import type { FragmentId } from "../../../src/names/subjects.js";
@@ -36,13 +38,15 @@ export interface CutPass {
 }
 
 interface Cut {
+  /** As it was when the cut began. */
   readonly fragment: FragmentView;
   readonly order: CutOrder;
   readonly survey: PendingSurvey;
+  readonly startedMs: number;
   /** Known after the survey. */
   pieces: readonly Piece[] | undefined;
-  /** The pieces whose split has been started. One that is cancelled is not tried again. */
-  readonly tried: Set<Piece>;
+  /** How many of them have not been cut off, or tried. */
+  left: number;
 }
 
 interface Obstacle {
@@ -56,6 +60,8 @@ interface Obstacle {
 export const hotKeyText = "it cannot be split further: one key has nearly all of its load";
 /** The load on a fragment that cannot be cut is surveyed again after this many rounds. */
 const recheckRounds = 3;
+/** With fewer sampled requests, pieces would be too uneven, and the rows are read. */
+const keysPerPiece = 16;
 
 export class Cutter {
   private readonly cuts = new Set<Cut>();
@@ -74,15 +80,15 @@ export class Cutter {
     const survey: PendingSurvey =
       keys.length > maxSurveyRanges
         ? { result: { keys, source: "requests" }, untilMs: nowMs }
-        : this.surveys.start(fragment, { isPresent, readsRows, ranges }, nowMs);
-    this.cuts.add({ fragment: { ...fragment }, order, survey, pieces: undefined, tried: new Set() });
+        : this.surveys.start(fragment, { isPresent, readsRows, ranges, minKeys: keysPerPiece * order.pieces }, nowMs);
+    this.cuts.add({ fragment: { ...fragment }, order, survey, startedMs: nowMs, pieces: undefined, left: 0 });
   }
 
-  /** Whether the fragment is being cut, or is a piece of one that is. */
-  isCutting({ table, from }: FragmentView): boolean {
-    for (const { fragment, order } of this.cuts)
-      if (order.pieces > 1 && fragment.table === table && contains(fragment, from)) return true;
-    return false;
+  /** When the cut of the fragment began, if one is running. */
+  cuttingSince(id: FragmentId): number | undefined {
+    for (const { fragment, order, startedMs } of this.cuts)
+      if (fragment.id === id && order.pieces > 1) return startedMs;
+    return undefined;
   }
 
   shareOf(child: FragmentId): number | undefined {
@@ -120,18 +126,14 @@ export class Cutter {
     if (cut.pieces === undefined) {
       if (!isSameBound(whole.to, cut.fragment.to)) return false;
       cut.pieces = result === "failed" ? [] : this.divide(table, cut, result, nowMs);
+      cut.left = cut.pieces.length;
       if (result === "failed" && cut.order.pieces > 1) pass.split(whole, undefined);
     }
-    const current = fragmentsIn(view, table.id, cut.fragment);
-    let isWaiting = false;
-    for (const fragment of current) {
-      const isOpening = fragment.activatedEpoch !== fragment.epoch;
-      // A fragment that moves or has no primary may stay so for long, and is left to a later round.
-      if (view.moving.has(fragment.id) || view.nodes.get(fragment.primary)?.state !== "up") continue;
-      if (isOpening || isReshaping(view, fragment.id) || this.splitNext(pass, cut, fragment)) isWaiting = true;
-    }
-    if (!isWaiting) this.noteHotKeys(view, cut, nowMs);
-    return isWaiting;
+    // A fragment that moves or has no primary may stay so for long, and is left to a later round.
+    if (view.moving.has(whole.id) || view.nodes.get(whole.primary)?.state !== "up") return false;
+    if (isReshaping(pass.view, whole.id) || this.splitNext(pass, cut, whole)) return true;
+    this.noteHotKeys(view, cut, nowMs);
+    return false;
   }
 
   private divide(table: TableDef, { fragment, order }: Cut, { keys, source }: Survey, nowMs: number): Piece[] {
@@ -153,18 +155,14 @@ export class Cutter {
     return [];
   }
 
-  /** Splits at the middle one of the keys that remain in the fragment. Returns whether it still has to be split. */
+  /** Cuts off the last piece that remains. Returns whether the cut goes on. */
   private splitNext(pass: CutPass, cut: Cut, fragment: FragmentView): boolean {
-    const inside = (cut.pieces ?? []).filter(({ from = cut.fragment.from }) => contains(fragment, from));
-    const open = inside.slice(1).filter((piece) => !cut.tried.has(piece));
-    const piece = open[open.length >> 1];
-    if (piece === undefined) return false;
-    const child = pass.split(fragment, piece.from);
-    if (child === "later") return true;
-    cut.tried.add(piece);
-    if (child === undefined) return false;
-    const sumOf = (pieces: readonly Piece[]): number => pieces.reduce((sum, { share }) => sum + share, 0);
-    this.shares.set(child, sumOf(inside.slice(inside.indexOf(piece))) / sumOf(inside));
+    const remaining = (cut.pieces ?? []).slice(0, cut.left);
+    const last = remaining.at(-1);
+    const child = last?.from === undefined ? undefined : pass.split(fragment, last.from);
+    if (typeof child !== "number") return child === "later";
+    cut.left--;
+    this.shares.set(child, (last?.share ?? 0) / remaining.reduce((sum, { share }) => sum + share, 0));
     return true;
   }
 

@@ -134,9 +134,14 @@ function declarationOf(round: DeclarationRound, profile: Profile, known: Known, 
     loadKinds.reduce((sum, name, kind) => sum + (profile.rates[name] ?? 0) * amount(kind), 0) / (rateOf(profile) || 1);
   const parts = new Map<FragmentId, DeclaredPart>();
   for (const id of known.counts.keys()) if (!round.view.fragments.has(id)) known.counts.delete(id);
-  for (const target of profile.targets)
-    for (const [id, part] of partsIn(round, profile, target, known, mayAsk))
-      parts.set(id, { ...part, load: part.qps * round.workload.weight(id, profile.group, shareOf(typicalWork)) });
+  for (const target of profile.targets) {
+    const own = partsIn(round, profile, target, known, mayAsk);
+    const weightOf = (id: FragmentId): number => round.workload.declaredWeight(id, profile.group, shareOf(typicalWork));
+    // The few queries of one piece would make its weight noisy, and its cache changes with every move.
+    const weight =
+      own.reduce((sum, [id, { qps }]) => sum + qps * weightOf(id), 0) / own.reduce((sum, [, { qps }]) => sum + qps, 0);
+    for (const [id, part] of own) parts.set(id, { ...part, load: part.qps * weight });
+  }
   const writeShare = isMultiplier(profile) ? undefined : shareOf((kind) => Number(isWrite(kind)));
   return { profile, windows: known.windows, parts, writeShare };
 }
@@ -204,7 +209,11 @@ function rowsIn(
   const isOutdated = !isSame || Math.abs(rows - count.fragmentRows) > recountShare * count.fragmentRows;
   const mayRetry = result === "failed" && context.nowMs > (count?.survey.untilMs ?? 0);
   if (mayAsk && (isOutdated || mayRetry)) {
-    const survey = state.planner.surveys.start(fragment, { ranges, isPresent: false, readsRows: true }, context.nowMs);
+    const survey = state.planner.surveys.start(
+      fragment,
+      { ranges, isPresent: false, readsRows: true, minKeys: 0 },
+      context.nowMs,
+    );
     counts.set(id, {
       range: { from, to },
       fragmentRows: rows,

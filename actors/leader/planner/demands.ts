@@ -15,9 +15,11 @@ export interface GroupDemand {
   readonly usualQps: number;
   /** An idle group keeps its price, because load may still be forecast for it. */
   readonly price: MeanPrice;
+  /** The reads of a query that miss the cache. */
+  readonly diskReads: number;
 }
 
-export interface KnownDemand extends Omit<Demand, "groups" | "to"> {
+export interface KnownDemand extends Omit<Demand, "groups" | "to" | "diskReads"> {
   readonly groups: ReadonlyMap<string, GroupDemand>;
   /** For how long the fragment's keys have been observed, up to `usualSeconds`. */
   readonly seconds: number;
@@ -61,13 +63,13 @@ export function updateDemands(
 }
 
 function updated(known: KnownDemand | undefined, report: Demand, elapsed: number): KnownDemand {
-  const { groups: reported, to: _to, ...rates } = report;
+  const { groups: reported, to: _to, diskReads: misses, ...rates } = report;
   const seconds = Math.min(usualSeconds, known === undefined ? firstSeconds : known.seconds + elapsed);
   const gain = Math.min(1, elapsed / seconds);
   const groups = new Map<string, GroupDemand>();
-  for (const [group, { usualQps, price }] of known?.groups ?? [])
-    groups.set(group, { qps: 0, work: 0, usualQps: (1 - gain) * usualQps, price });
-  for (const [group, qps, work] of reported) {
+  for (const [group, one] of known?.groups ?? [])
+    groups.set(group, { ...one, qps: 0, work: 0, usualQps: (1 - gain) * one.usualQps });
+  for (const [at, [group, qps, work]] of reported.entries()) {
     const before = groups.get(group);
     const price = updatePrice(
       before?.price,
@@ -77,7 +79,8 @@ function updated(known: KnownDemand | undefined, report: Demand, elapsed: number
     );
     groups.delete(group);
     // A tenant may have been counted in its client group until now.
-    groups.set(group, { qps, work, usualQps: before === undefined ? qps : before.usualQps + gain * qps, price });
+    const usualQps = before === undefined ? qps : before.usualQps + gain * qps;
+    groups.set(group, { qps, work, usualQps, price, diskReads: misses?.[at] ?? 0 });
   }
   return { ...rates, groups: new Map([...groups].slice(-maxGroups)), seconds, reportedWork: rates.work };
 }

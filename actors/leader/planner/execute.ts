@@ -26,7 +26,7 @@ const plannerName = requesters.load;
 
 /** A group with this share of a fragment's peak determines where it is cut. */
 const dominantShare = 0.5;
-/** Under a present overload, the rows are read for a survey only if that takes at most this long. */
+/** Rows make a sample more precise, but are read for that only if that takes at most this long. */
 const quickSurveyMs = 2000;
 
 export function beginActions(state: LeaderState, draft: Draft, round: Round, context: Context): void {
@@ -61,7 +61,8 @@ function beginAction(state: LeaderState, draft: Draft, round: Round, action: Act
   const { view } = draft;
   const fragment = view.fragments.get(action.fragment);
   if (fragment === undefined || view.moving.has(fragment.id) || isReshaping(view, fragment.id)) return;
-  if (fragment.activatedEpoch !== fragment.epoch) return;
+  if (fragment.activatedEpoch !== fragment.epoch || state.planner.cutter.cuttingSince(fragment.id) !== undefined)
+    return;
   const times = action.kind === "split" || action.kind === "merge" ? state.planner.cut : state.planner.begun;
   times.set(fragment.id, context.wallMs);
   switch (action.kind) {
@@ -154,7 +155,7 @@ function cutOrderOf(
   const [now, peak] = part === undefined ? [0, 0] : [model.meanOf(part, present), model.peakOf(part)];
   const isPresent = now > dominantShare * peak;
   const isSmall = (1000 * (part?.bytes ?? 0)) / policy.prices.copyBytesPerSecond <= quickSurveyMs;
-  const order = { pieces, isPresent, readsRows: !isPresent || isSmall, ranges: undefined, positions: [] };
+  const order = { pieces, isPresent, readsRows: isSmall, ranges: undefined, positions: [] };
   const minLoad = dominantShare * (isPresent ? now : peak);
   const declared = isPresent ? undefined : largestOn(declarations, id)?.parts.get(id);
   if (declared !== undefined && declared.load > minLoad)

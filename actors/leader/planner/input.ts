@@ -115,13 +115,15 @@ function declaredScenarios(round: InputRound, ids: readonly FragmentId[], { load
     });
 }
 
-function nodesOf({ state, view, workload }: InputRound): PlanNode[] {
+function nodesOf({ state, view, workload, policy, context }: InputRound): PlanNode[] {
   const { sessions, planner, config } = state;
   const bottlenecks = new Map(clusterHealth(view, sessions).nodes.map(({ id, bottleneck }) => [id, bottleneck]));
   const uncounted = new Set(planner.declarations.uncounted());
   const waiting = new Set<NodeId>();
+  // The pieces of a long cut move while it goes on.
+  const isFresh = (sinceMs = -Infinity): boolean => context.nowMs - sinceMs < policy.roundMs;
   for (const fragment of view.fragments.values())
-    if (uncounted.has(fragment.id) || planner.cutter.isCutting(fragment)) waiting.add(fragment.primary);
+    if (uncounted.has(fragment.id) || isFresh(planner.cutter.cuttingSince(fragment.id))) waiting.add(fragment.primary);
   return [...view.nodes.values()].map(({ id, zone, state: liveness, draining }) => ({
     id,
     zone,
@@ -151,7 +153,7 @@ function fragmentOf(round: InputRound, fragment: FragmentView, history: History)
   const staysSplit =
     config.fragmentBytes !== 0 &&
     mergedBytes > Math.min(config.fragmentBytes ?? defaultFragmentBytes, sizingTuning.maxRejoinedBytes);
-  const isChanging = isReshaping(view, id) || planner.cutter.isCutting(fragment);
+  const isChanging = isReshaping(view, id) || planner.cutter.cuttingSince(id) !== undefined;
   return {
     id,
     table: view.tables.get(fragment.table)?.name,

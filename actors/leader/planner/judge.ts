@@ -29,7 +29,7 @@ export function allows(state: LeaderState, view: ClusterView, step: CountStep, c
   const { fragment } = step;
   const policy = last?.policy ?? effectivePolicy(view);
   if (policy.mode === "static" || policy.mode === "shadow") return true;
-  if (cutter.isCutting(fragment)) return false;
+  if (cutter.cuttingSince(fragment.id) !== undefined) return false;
   const isPlanners = ({ by }: { readonly by: string }): boolean => by === requesters.load;
   // A new leader does not know yet what its predecessor has placed for.
   if (last === undefined) return isIdle || !(view.pastMoves.some(isPlanners) || view.pastReshapes.some(isPlanners));

@@ -1,15 +1,17 @@
 // Summarises the loads of a planning round for the plan report.
 // - The listed fragments and the rest add up to the total, however many fragments there are.
 
+import { beginOf } from "../../../src/plan/price.js";
 import type { PlannedLoads, StepLoads } from "../../../src/protocol/plan-report.js";
 import { linesThatFit } from "../../../src/protocol/reply-page.js";
 import type { Round } from "../state.js";
+import { isDuring } from "./declarations.js";
 import type { FragmentLoads } from "./outlook-memory.js";
 
 const maxListed = 64;
 
 /** Each fragment's load in queries per second. With measured capacities, the planner's unit also counts followers. */
-export function fragmentLoads({ input, workload }: Round): FragmentLoads[] {
+export function fragmentLoads({ input, workload, declarations }: Round): FragmentLoads[] {
   const { loads, fragments, grid } = input;
   let [own, followed] = [0, 0];
   for (const [at, { followerShare = 0, places }] of fragments.entries()) {
@@ -21,7 +23,15 @@ export function fragmentLoads({ input, workload }: Round): FragmentLoads[] {
   return fragments.map(({ id, table = "", places: [primary = ""] }, at) => {
     const mean = new Float32Array(grid.endsMs.length);
     loads.summarise(at, 1, mean, upper);
-    return { id, table, primary, now: scale * loads.now(at), mean: mean.map((load) => scale * load) };
+    // A declared query may weigh much more than the present ones.
+    const inQueries = (load: number, step: number): number => {
+      const [fromMs, toMs] = [input.nowMs + beginOf(grid, step), input.nowMs + (grid.endsMs[step] ?? 0)];
+      const parts = declarations.flatMap(
+        (one) => (one.parts.has(id) && isDuring(one, fromMs, toMs) && one.parts.get(id)) || [],
+      );
+      return parts.reduce((sum, part) => sum + part.qps - scale * part.load, scale * load);
+    };
+    return { id, table, primary, now: scale * loads.now(at), mean: mean.map(inQueries) };
   });
 }
 

@@ -41,7 +41,9 @@ export class Surveys {
 
   start(
     fragment: FragmentView,
-    options: Pick<SurveyRequest, "isPresent" | "readsRows"> & { readonly ranges: readonly PositionRange[] | undefined },
+    options: Pick<SurveyRequest, "isPresent" | "readsRows" | "minKeys"> & {
+      readonly ranges: readonly PositionRange[] | undefined;
+    },
     nowMs: number,
   ): PendingSurvey {
     const { id, primary, from, to } = fragment;

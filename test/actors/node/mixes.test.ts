@@ -84,7 +84,7 @@ describe("workload mix reports", () => {
         anyCopyWork: 0,
         work: ops,
         unservedWork: 0,
-        applyWork: 0,
+        applyWork: 0, diskReads: 0,
       },
     ];
     noteMixes(here, writes(100));

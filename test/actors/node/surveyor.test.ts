@@ -32,7 +32,16 @@ function node() {
   };
   const survey = (more: Partial<SurveyRequest> = {}) => {
     const ranges = [{ from: keyOf(0) }];
-    const body = { kind: "survey", fragment, ranges, isPresent: false, readsRows: true, withinMs: 1000, ...more };
+    const body = {
+      kind: "survey",
+      fragment,
+      ranges,
+      isPresent: false,
+      readsRows: true,
+      minKeys: 0,
+      withinMs: 1000,
+      ...more,
+    };
     let [effect] = surveyor.onRequest({ body } as Request, new Map([[fragment, { prefix }]]), nowMs) ?? [];
     let slices = 0;
     for (; effect?.kind === "prefetch"; slices++) [effect] = surveyor.onPrefetched(effect.ticket, nowMs) ?? [];

@@ -92,7 +92,7 @@ describe("plan: measured capacity", () => {
         ["n2", "n1", 35],
         ["n2", "n1", 35],
         ["n3", "n4", 20],
-        ["n4", "n2", loadOnN4],
+        ["n4", "n1", loadOnN4],
       ] as const;
       const cases = placed.map(([a, b, load], id) => ({ id, places: [a, b], load: () => load, isForecast: false }));
       const nodes = nodesOf({ n1: 100, n2: 100, n3: 100, n4: 100 }).map((one) => ({

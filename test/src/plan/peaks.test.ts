@@ -16,7 +16,9 @@ function memoryOf(...rounds: readonly (readonly number[])[]) {
   };
   for (const loads of rounds) observe(loads);
   const peaks = (ids = [0, 1, 2]) =>
-    memory.scenariosFor(ids.map((id) => ({ id }))).map(({ kind, loads }) => [kind, ...Array.from(loads)]);
+    memory
+      .scenariosFor({ nodes: nodesOf({ n1: 100 }), fragments: ids.map((id) => ({ id, places: [], bytes: 0 })) })
+      .map(({ kind, loads }) => [kind, ...Array.from(loads, Math.round)]);
   return { memory, observe, peaks };
 }
 
