@@ -84,7 +84,8 @@ describe("workload mix reports", () => {
         anyCopyWork: 0,
         work: ops,
         unservedWork: 0,
-        applyWork: 0, diskReads: 0,
+        applyWork: 0,
+        diskReads: 0,
       },
     ];
     noteMixes(here, writes(100));
