@@ -26,7 +26,8 @@ describe("counting load", () => {
         unservedWork: 0,
         anyCopy: 1,
         anyCopyWork: 1,
-        applyWork: 0, diskReads: 0,
+        applyWork: 0,
+        diskReads: 0,
       },
       {
         fragment: 32,
@@ -37,7 +38,8 @@ describe("counting load", () => {
         unservedWork: 0,
         anyCopy: 0,
         anyCopyWork: 0,
-        applyWork: 0, diskReads: 0,
+        applyWork: 0,
+        diskReads: 0,
       },
     ]);
     deepStrictEqual(counter.take(), []);
