@@ -88,7 +88,7 @@ function pastOf(state: LeaderState): PolicyTrialInput | string {
   const pasts = [...state.trial.histories.values()].map(({ curves }) => ownPart(curves, view));
   const spanMs = Math.max(0, ...pasts.map(({ slotMs, curves }) => slotMs * (curves[0]?.length ?? 0)));
   const neededMs = minHistorySlots * (pasts[0]?.slotMs ?? 0);
-  if (spanMs < neededMs) return `policies are backtested once there are ${formatDuration(neededMs)} of load history`;
+  if (spanMs < neededMs) return `Policies are backtested once there are ${formatDuration(neededMs)} of load history`;
   const nodes = [...view.nodes.values()].filter(({ state: is, draining }) => is === "up" && !draining);
   const capacities = nodes.map(({ id }) => capacityOf(state, id)).filter((capacity) => capacity > 0);
   if (capacities.length === 0) return "no policy was backtested: no node has reported its capacity";

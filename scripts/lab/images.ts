@@ -14,11 +14,12 @@ await runTrial(async (cleanup) => {
   const path = chromiumPath();
   if (path === undefined) throw new Error(noChromium);
   const page = await openScriptedDashboard(cleanup);
-  publishAll(page, syntheticDay({ nodes: 5, fragments: 24, nowMs, tables: ["orders", "users", "sessions"] }));
+  publishAll(page, syntheticDay({ nodes: 5, fragments: 20, nowMs, tables: ["orders", "users", "sessions"] }));
   const { browser } = await openWindow(cleanup, path);
   const shown = await browser.newPage({ viewport: { width: 1100, height: 800 }, colorScheme: "light" });
   await shown.goto(page.url);
   await shown.locator("#day canvas").waitFor();
+  await shown.locator(".heat-label").first().waitFor();
   // The plot is drawn one frame after its canvas appears.
   await shown.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))");
   await shown.screenshot({ path: `${folder}page.png`, fullPage: true });

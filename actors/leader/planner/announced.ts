@@ -26,7 +26,7 @@ export function announcedEvent(announcement: Announcement, policy: Policy, wallM
   const what = `${subjectOf(profile)} ${amountOf(profile)}`;
   if (window.fromMs <= wallMs)
     return { ...head, state: "running", text: `${what} until ${formatMoment(window.toMs, wallMs)}.`, remedy: "" };
-  const when = `${formatMoment(window.fromMs, wallMs)}, in ${formatDuration(window.fromMs - wallMs)}`;
+  const when = `${formatMoment(window.fromMs, wallMs)}, in ${formatDuration(Math.max(1000, window.fromMs - wallMs))}`;
   const announced = `${what} at ${when}, for ${formatDuration(window.toMs - window.fromMs)}.`;
   if (preview === undefined || preview.unknown !== undefined) {
     const why = preview?.unknown === undefined ? "" : `: ${preview.unknown}`;

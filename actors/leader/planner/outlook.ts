@@ -7,6 +7,7 @@ import { limits } from "../../../src/config/limits.js";
 import { type Profile, type ProfileWindow, windowsOf } from "../../../src/forecast/profile.js";
 import type { ExpectedOverload } from "../../../src/health/report.js";
 import type { Context } from "../../../src/kernel/context.js";
+import { present, usesForecasts } from "../../../src/plan/periods.js";
 import type { Preview } from "../../../src/plan/preview.js";
 import type { AnnouncedEvent, PlannedLoads } from "../../../src/protocol/plan-report.js";
 import { timeOfDay } from "../../../src/text/moment.js";
@@ -93,7 +94,10 @@ function refreshPreviews(state: LeaderState, events: readonly KnownEvent[], cont
     .sort((a, b) => a.previewedMs - b.previewedMs);
   for (const event of stale.slice(0, budget)) {
     if (summary !== undefined && event.preview !== undefined && summary.previews++ >= budget) return;
-    event.preview = previewProfile(state, event.profile, context);
+    const preview = previewProfile(state, event.profile, context);
+    // A warning must not vanish because a node has just restarted.
+    const wasKnown = event.preview !== undefined && event.preview.unknown === undefined;
+    if (preview.unknown === undefined || !wasKnown) event.preview = preview;
     event.previewedMs = context.wallMs;
     event.previewedSeq = state.tail.view.seq;
   }
@@ -136,13 +140,19 @@ export function overloadsOf(state: LeaderState, events: readonly AnnouncedEvent[
 
 /** The first likely overload in the plan, apart from those of upcoming events, which have their own assessment. */
 function forecastOverload(state: LeaderState, round: Round, events: readonly AnnouncedEvent[]): ExpectedOverload[] {
-  const { plan, policy, input } = round;
+  const { plan, policy, input, model } = round;
+  const ids = input.nodes.map(({ id }) => id);
   const acts = policy.mode === "predictive" || policy.mode === "reactive";
   const risks = plan.risks.filter(({ node }) => state.sessions.get(node)?.power?.basis !== "assumed");
   const assessed = events.filter((event) => event.state !== "running" && event.state !== "unknown");
   for (const [step, endMs] of input.grid.endsMs.entries()) {
     const atMs = plan.atMs + (input.grid.endsMs[step - 1] ?? 0);
-    const nodes = risks.filter((risk) => ((acts ? risk.after : risk.before)[step] ?? 0) >= likelyRisk);
+    // The plan's risks concern `fullShare`, and a node that merely exceeds that is not overloaded.
+    const period = usesForecasts(policy) ? 1 + step : present;
+    const nodes = risks.filter(
+      ({ node, before, after }) =>
+        ((acts ? after : before)[step] ?? 0) >= likelyRisk && model.risk(ids.indexOf(node), period, 1) >= likelyRisk,
+    );
     if (nodes.length === 0) continue;
     if (assessed.some(({ fromMs, toMs }) => fromMs < plan.atMs + endMs && toMs > atMs)) continue;
     const { nodesNeeded = 0, nodesThere = 0 } = adviceOf(state)[step] ?? {};
@@ -151,7 +161,7 @@ function forecastOverload(state: LeaderState, round: Round, events: readonly Ann
     const names = nodes.slice(0, maxNames).map(({ node }) => node);
     const who = nodes.length > maxNames ? `${nodes.length} nodes` : names.join(", ");
     const when = step === 0 ? "" : ` from ${timeOfDay(atMs)}`;
-    const summary = `Overload of ${who} is expected${when}, and the plan does not prevent it`;
+    const summary = `Overload of ${who} is expected${when}, and the plan does not bring the load below ${Math.round(policy.fullShare * 100)} %`;
     const remedy = missing > 0 ? "Add nodes; foreshard advise says how many" : "See foreshard plan for the cause";
     return [{ atMs, summary, remedy }];
   }

@@ -57,7 +57,7 @@ function rangesOf({ views, history, plans }: HeatSources, pastColumns: number): 
     const plan = plans.find(({ partition }) => partition === view.partition);
     // The newest column may still be incomplete.
     const future = new PlannedFuture(plan, (id) => history.rate(id, Math.max(0, pastColumns - 2)));
-    const partition = { plan, future, reshapes: reshapesOf(view, plan?.reshapes ?? [], history) };
+    const partition = { plan, future, reshapes: reshapesOf(view, plan?.reshapes, history) };
     const planned = new Set(plan?.actions?.map(({ fragment }) => fragment));
     return [...view.tables.values()].map((def) => ({ view, def, partition, planned }));
   });

@@ -8,11 +8,16 @@ export type Lineage = Pick<ClusterView, "fragments" | "taken">;
 
 /**
  * The splits and merges of a control partition, newest first. The leader reports only the latest ones, so earlier ones
- * are dated by the first or last request to the fragment.
+ * are dated by the first or last request to the fragment. So are all of them while no leader replies.
  */
-export function reshapesOf(view: Lineage, reported: readonly ReshapeInfo[], history: FragmentHistory): ReshapeInfo[] {
+export function reshapesOf(
+  view: Lineage,
+  listed: readonly ReshapeInfo[] | undefined,
+  history: FragmentHistory,
+): ReshapeInfo[] {
+  const reported = listed ?? [];
   const known = new Set(reported.map(({ kind, other }) => `${kind} ${other}`));
-  const oldestMs = reported[0]?.atMs ?? Number.NEGATIVE_INFINITY;
+  const oldestMs = listed === undefined ? Number.POSITIVE_INFINITY : (listed[0]?.atMs ?? Number.NEGATIVE_INFINITY);
   const dated = (kind: ReshapeInfo["kind"], fragment: number | undefined, other: number): ReshapeInfo[] => {
     const atMs = history.activeMs(other)?.[kind === "split" ? 0 : 1];
     if (fragment === undefined || atMs === undefined || atMs > oldestMs || known.has(`${kind} ${other}`)) return [];

@@ -51,12 +51,13 @@ function activityOf({ actions = [], underWay = [], events = [], overloads = [], 
   return events.length === 0 ? "No action is needed" : "No further action is needed";
 }
 
-function outlookOf({ risks = [], stepEndsMs = [], events = [], atMs = 0 }: PlanInfo): string {
+function outlookOf({ risks = [], stepEndsMs = [], events = [], atMs = 0, policy }: PlanInfo): string {
+  const limit = typeof policy.fullShare === "number" ? `${Math.round(policy.fullShare * 100)} % of its` : "its";
   const horizonMs = stepEndsMs.at(-1) ?? 0;
   const ahead = formatDuration(horizonMs);
   const [worst] = risks.map(({ node, after }) => ({ node, risk: highest(after) })).sort((a, b) => b.risk - a.risk);
   if (worst !== undefined && worst.risk >= 0.01)
-    return `${worst.node} is the most likely node to exceed its capacity within ${ahead}: ${Math.round(worst.risk * 100)} %`;
+    return `${worst.node} is the most likely node to exceed ${limit} capacity within ${ahead}: ${Math.round(worst.risk * 100)} %`;
   // The last round may predate an announcement.
   const open = events.find(({ state, fromMs }) => unmet.has(state) && fromMs < atMs + horizonMs);
   const period = open === undefined ? `within ${ahead}` : `before event ${open.name}`;

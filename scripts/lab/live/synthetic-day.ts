@@ -65,7 +65,11 @@ export function syntheticDay({ nodes, fragments, nowMs, tables }: SyntheticClust
       "beneficial: the load of n1 is 3950 of 4250; without this move it would be 4410",
     ),
   ];
-  const next = [step(25, 2, "n1 would exceed its capacity at 16:40 with a probability of 0.22")];
+  const why = "its node would be at 210 % of its capacity from 15:30, for launch";
+  const next = [
+    { ...step(22, 6, why), what: `${tableOf(0)}/6 is split into 4 pieces` },
+    { ...step(25, 6, why), what: `pieces of ${tableOf(0)}/6 go to n3 (2), n4 (3), n5 (4): 3 handovers` },
+  ];
   return {
     status: { version: packageVersion(), trouble: "", sampleMs: 10_000, orders: false },
     health: { state: "well", checks: [] },
@@ -83,7 +87,10 @@ export function syntheticDay({ nodes, fragments, nowMs, tables }: SyntheticClust
       })),
     },
     told: {
-      now: ["1 step planned; no node is expected to exceed its capacity within 60 min."],
+      now: [
+        `Event launch (tenant fjord) adds ${1.4 * capacity} queries/s at 15:30Z, in 30 min, for 15 min.`,
+        "4 steps planned; no node is expected to exceed its capacity within 60 min.",
+      ],
       next,
       underWay: [],
       done,

@@ -64,6 +64,15 @@ describe("the leader's outlook", () => {
     assert.deepEqual(replies(sim).health.overloads, []);
   });
 
+  it("does not warn of a load that only uses up the headroom", () => {
+    const sim = cluster();
+    announce(sim, 270, -2 * minuteMs);
+    sim.pass(11_000);
+    const { plan, health } = replies(sim);
+    assert.ok(plan.risks?.some(({ after }) => after[0] === 1));
+    assert.deepEqual(health.overloads, []);
+  });
+
   it("warns of an overload that remains after the plan", () => {
     const sim = cluster();
     announce(sim, 900, -2 * minuteMs);

@@ -70,6 +70,7 @@ describe("the heat map", () => {
   it("dates splits and merges that the leader no longer lists", () => {
     const reshapes = [{ ...split, fragment: 32, other: 48, atMs: 5000 }];
     assert.deepEqual(loadsOf(rowsFor(viewOf([0, 16], 0), splitHistory, { reshapes })), ["90 50", "90 40"]);
+    assert.deepEqual(loadsOf(rowsFor(viewOf([0, 16], 0), splitHistory, {})), ["90 50", "90 40"]);
     const merged = viewOf([0], undefined, [{ left: 0, right: 16 } as AbsorbedFragment]);
     assert.deepEqual(loadsOf(rowsFor(merged, mergeHistory, { reshapes })), ["80 7"]);
   });
