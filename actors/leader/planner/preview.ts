@@ -3,6 +3,7 @@
 
 import { isMultiplier, type Profile, windowsOf } from "../../../src/forecast/profile.js";
 import type { Context } from "../../../src/kernel/context.js";
+import type { Action } from "../../../src/plan/action.js";
 import { LoadModel } from "../../../src/plan/load-model.js";
 import { planOn } from "../../../src/plan/plan.js";
 import type { Preview } from "../../../src/plan/preview.js";
@@ -54,6 +55,9 @@ export function previewProfile(state: LeaderState, profile: Profile, context: Co
   if (capacity === 0) return { ...unknown("no node has reported its capacity yet"), ...window };
   const load = highest((period) => nodes.reduce((sum, _, node) => sum + before.loadOn(node, period), 0));
   const fits = busiest(after) <= 1;
+  // The steps against a present overload also prepare the window, unless that fits as the data is placed.
+  const isNeeded = ({ cause }: Action): boolean =>
+    cause === "forecast" || beginMs === context.wallMs || (cause === "present" && busiest(before) > policy.fullShare);
   return {
     ...{
       ...window,
@@ -64,7 +68,7 @@ export function previewProfile(state: LeaderState, profile: Profile, context: Co
       nodesNeeded: (load * before.open.length) / capacity,
     },
     ...{ busiestBefore: busiest(before), busiestAfter: busiest(after), fits },
-    actions: plan.actions.filter(({ cause }) => cause === "forecast" || beginMs === context.wallMs),
+    actions: plan.actions.filter(isNeeded),
     findings: plan.findings,
   };
 }
