@@ -1,6 +1,8 @@
 // What docs/operate/security.md promises about limits and certificates.
 
 import assert from "node:assert/strict";
+import type { Dispatcher } from "../../actors/router/dispatcher.js";
+import { createRequestTracker } from "../../actors/router/request-tracker.js";
 import {
   defaultUserLimits,
   maxTenantConnections,
@@ -10,6 +12,7 @@ import {
   seatNumbers,
 } from "../../cluster/nats-server/accounts.js";
 import { tlsFilesOf } from "../../cluster/nats-server/tls.js";
+import { seededRandom } from "../../src/kernel/random.js";
 import {
   clockMarginMs,
   maxCredentialLifetimeMs,
@@ -41,6 +44,16 @@ describe("the manual on security", () => {
       `${text(maxTenantConnections)} connections for tenant credentials, each with up to ${maxTenantSubscriptions}`,
     ])
       assert.ok(page.includes(phrase), phrase);
+  });
+
+  it("gives one user three quarters of a router's slots and a small reserve, which leaves room for others", () => {
+    const tracker = createRequestTracker({} as Dispatcher, { maxRequests: 64 });
+    const context = { nowMs: 0, wallMs: 0, random: seededRandom(1) };
+    const admitted = (user: string, reserveAccess: number): number => {
+      const caller = { user, group: user, trace: undefined, arrival: undefined, reserveAccess };
+      return Array.from({ length: 64 }).filter(() => tracker.admit("inbox" as never, caller, context).ok).length;
+    };
+    assert.deepEqual([admitted("ann", 0), admitted("ann", 1), admitted("bob", 0)], [48, 4, 12]);
   });
 
   it("rejects unreadable, expired and mismatched certificate files", async () => {
