@@ -11,7 +11,7 @@ import { present } from "./periods.js";
 import { Search } from "./search.js";
 
 /** The largest load of a piece, as a share of an average node's capacity, in the order in which they are tried. */
-const pieceShares = [0.4, 0.25, 0.15, 0.1];
+const pieceShares = [0.4, 0.25, 0.15];
 /** A fragment is cut only if it exceeds a piece by this factor, so that a piece is not cut again for noise. */
 const minOversize = 1.25;
 /** Smaller pieces must remove this share of the remaining cost. */
