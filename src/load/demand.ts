@@ -31,7 +31,7 @@ const steadyMs = 30_000;
 const stepMs = 2000;
 const stepFactor = 1.4;
 /** The change must also exceed this many standard deviations of random arrivals. */
-const stepDeviations = 3;
+const stepDeviations = 4;
 /** Work per second below which a group counts as idle. */
 const idleWork = 0.01;
 const minDiskReads = 0.001;

@@ -2,8 +2,8 @@
 
 import { type Bytes, compareBytes } from "../kernel/bytes.js";
 
-/** The Kolmogorov-Smirnov distance that chance exceeds once in a hundred times, for one sample. */
-const chanceDistance = 1.63;
+/** The Kolmogorov-Smirnov distance that chance exceeds once in ten times, for one sample. */
+const chanceDistance = 1.22;
 
 /** Up to `count` keys at equal distances. */
 export function thinned(sorted: readonly Bytes[], count: number): readonly Bytes[] {
@@ -61,7 +61,7 @@ export function piecesOf(sorted: readonly Bytes[], count: number, cutBefore: (ke
 
 /**
  * Each part's share of a load, from its `prior` weight and from the requests that were `counted` on it. The counts
- * matter only as far as they differ from the prior by more than three standard deviations (a James-Stein estimate).
+ * matter only as far as they differ from the prior by more than a standard deviation (a James-Stein estimate).
  */
 export function blendedShares(prior: readonly number[], counted: readonly number[]): number[] {
   const sumOf = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0);
@@ -70,6 +70,6 @@ export function blendedShares(prior: readonly number[], counted: readonly number
   const chiSquare = sumOf(
     expected.map((share, at) => ((counted[at] ?? 0) - share * requests) ** 2 / Math.max(1, share * requests)),
   );
-  const trust = chiSquare > 0 ? Math.max(0, 1 - (freedom + 3 * Math.sqrt(2 * freedom)) / chiSquare) : 0;
+  const trust = chiSquare > 0 ? Math.max(0, 1 - (freedom + Math.sqrt(2 * freedom)) / chiSquare) : 0;
   return expected.map((share, at) => (1 - trust) * share + (trust * (counted[at] ?? 0)) / (requests || 1));
 }

@@ -96,7 +96,7 @@ function findingFor(model: LoadModel, { node, first, worst, isUrgent }: Need): F
   const roomOf = (at: number): number => model.limitIn(worst) * model.capacityOf(at) - model.loadOn(at, worst);
   const isTooLarge = model.open.every((other) => other === node || roomOf(other) < loadOf(largest));
   if (!isTooLarge || 2 * loadOf(largest) < model.loadOn(node, worst)) {
-    const text = `${id} will exceed its capacity from ${whenText(model, first)} with a probability of up to ${chanceText(model.highestRisk(node))}, and no permitted action reduces that enough; foreshard plan lists the rejected actions`;
+    const text = `${id} will exceed ${percent(model.limitIn(first))} of its capacity from ${whenText(model, first)} with a probability of up to ${chanceText(model.highestRisk(node))}, and no permitted action reduces that enough; foreshard plan lists the rejected actions`;
     return { kind: "nowhere", node: id, fragment: -1, text };
   }
   const { table, id: fragment, splitObstacle } = largest.fragment;

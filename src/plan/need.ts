@@ -70,7 +70,9 @@ function isUneven(objective: Objective, node: number, period: number, hasBegun: 
   const arrivals = model.noiseOn(node) / model.capacityOf(node);
   const margin = Math.max((hasBegun ? calmExcess : hotExcess) * mean, noiseShare, arrivals);
   if (own <= objective.levelIn(period) || own - mean <= margin) return false;
-  if (period !== present) return own > burstSafeShare * model.limitIn(period);
+  // Once declared load is due, the present shows how even it is.
+  if (period !== present)
+    return (model.periods[period]?.beginMs ?? 0) > 0 && own > burstSafeShare * model.limitIn(period);
   return !isSafeByForecast(model, node);
 }
 

@@ -143,7 +143,21 @@ function declarationOf(round: DeclarationRound, profile: Profile, known: Known, 
     for (const [id, part] of own) parts.set(id, { ...part, load: part.qps * weight });
   }
   const writeShare = isMultiplier(profile) ? undefined : shareOf((kind) => Number(isWrite(kind)));
-  return { profile, windows: known.windows, parts, writeShare };
+  const hasBegun = (known.windows[0]?.fromMs ?? Infinity) <= round.context.wallMs;
+  return { profile, windows: known.windows, parts: hasBegun ? asArrived(parts, round.workload) : parts, writeShare };
+}
+
+/** Load that has arrived falls where it is measured. Otherwise a fragment would count with the higher of two guesses. */
+function asArrived(parts: ReadonlyMap<FragmentId, DeclaredPart>, workload: Workload): Map<FragmentId, DeclaredPart> {
+  const declared = [...parts.values()].reduce((sum, { load }) => sum + load, 0);
+  const measured = [...parts.keys()].reduce((sum, id) => sum + (workload.load(id) ?? 0), 0);
+  const [pendingShare, ownShare] = [Math.max(0, 1 - measured / declared), Math.min(1, declared / measured)];
+  return new Map(
+    [...parts].map(([id, part]) => {
+      const load = pendingShare * part.load + ownShare * (workload.load(id) ?? 0);
+      return [id, part.load > 0 ? { ...part, load, qps: (part.qps * load) / part.load } : part];
+    }),
+  );
 }
 
 function partsIn(
