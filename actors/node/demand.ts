@@ -35,7 +35,7 @@ export function createDemandReporter(): (state: MixState, cells: readonly Counte
       }
       tracked.set(fragment, known);
       const demand = known.meter.note(byFragment.get(fragment) ?? [], spanMs, readableReplicas(state, view));
-      if (status.demand !== undefined && !demandDiffers(status.demand, demand)) continue;
+      if (status.demand === undefined ? !known.meter.isReady() : !demandDiffers(status.demand, demand)) continue;
       statuses.set(fragment, { ...status, demand: { ...demand, to } });
       changed.add(fragment);
     }

@@ -1,4 +1,4 @@
-// Finds the fields of an import that no query can name, and turns names with dots into nested objects.
+// Finds the fields of an import that a query can name only in quotes, and turns names with dots into nested objects.
 
 import { limits } from "../../src/config/limits.js";
 import type { Fields } from "../../src/kernel/fields.js";
@@ -40,7 +40,7 @@ export class UnreachableNames {
   get notes(): readonly string[] {
     return [...this.found].map(([problem, names]) => {
       const shown = [...names].map((name, at) => (at < maxNamesShown ? JSON.stringify(name) : "…"));
-      return `warning: queries cannot reach the fields named ${shown.join(", ")}: ${problems[problem]}`;
+      return `warning: queries reach the fields named ${shown.join(", ")} only by quoted paths such as ."a.b": ${problems[problem]}`;
     });
   }
 }

@@ -26,8 +26,9 @@ export const demandSchema = z.object({
 });
 export type Demand = Immutable<z.output<typeof demandSchema>>;
 
-/** Time constants of the moving averages: long to suppress noise, and short once the load changes by `stepFactor`. */
+/** The time constant of the moving averages. They start again when the load changes by `stepFactor`. */
 const steadyMs = 30_000;
+/** Short intervals are also examined together over this period, because one alone has too few requests. */
 const stepMs = 2000;
 const stepFactor = 1.4;
 /** The change must also exceed this many standard deviations of random arrivals. */
@@ -35,6 +36,19 @@ const stepDeviations = 4;
 /** Work per second below which a group counts as idle. */
 const idleWork = 0.01;
 const minDiskReads = 0.001;
+const minCount = 100;
+
+interface Interval {
+  readonly cells: readonly CountedCell[];
+  readonly spanMs: number;
+  readonly copies: number;
+  readonly work: number;
+  readonly count: number;
+}
+
+function sumOf(intervals: readonly Interval[], field: "spanMs" | "work" | "count"): number {
+  return intervals.reduce((sum, interval) => sum + interval[field], 0);
+}
 
 export class DemandMeter {
   private readonly groups = new Map<string, { queries: number; work: number; served: number; diskReads: number }>();
@@ -44,20 +58,42 @@ export class DemandMeter {
   private served = 0;
   private spread = 0;
   private applied = 0;
+  private recent: Interval[] = [];
+  private observedMs = 0;
+
+  /** Whether the meter has observed enough for a first report. */
+  isReady(): boolean {
+    return this.observedMs >= stepMs || this.count >= minCount;
+  }
 
   /** Records the fragment's load per client group in one interval. `copies` is the number of replicas serving reads. */
   note(cells: readonly CountedCell[], spanMs: number, copies: number): Demand {
-    const localWork = cells.reduce((sum, { work }) => sum + work, 0);
+    const work = cells.reduce((sum, cell) => sum + cell.work, 0);
     const count = cells.reduce((sum, { ops }) => sum + ops.reduce((all, op) => all + op.count, 0), 0);
-    const expectedShare = spanMs / (1000 * this.seconds);
-    const change = Math.abs(Math.log(localWork / (expectedShare * this.localWork)));
-    const chance = stepDeviations / Math.sqrt(Math.max(count, expectedShare * this.count));
+    const latest = { cells, spanMs: Math.max(1, spanMs), copies, work, count };
+    this.observedMs += spanMs;
+    this.recent.push(latest);
+    while (sumOf(this.recent.slice(1), "spanMs") >= stepMs) this.recent.shift();
+    const sinceStep = [[latest], this.recent].find((intervals) => this.isStep(intervals));
+    if (sinceStep !== undefined) this.decay(0);
+    for (const interval of sinceStep ?? [latest]) this.add(interval);
+    if (sinceStep?.length === 1) this.recent = sinceStep;
+    return this.demand();
+  }
+
+  private isStep(intervals: readonly Interval[]): boolean {
+    const expectedShare = sumOf(intervals, "spanMs") / (1000 * this.seconds);
+    const change = Math.abs(Math.log(sumOf(intervals, "work") / (expectedShare * this.localWork)));
+    const chance = stepDeviations / Math.sqrt(Math.max(sumOf(intervals, "count"), expectedShare * this.count));
     // Work that starts or stops has an infinite change, which a few requests do not prove.
-    const isStep = Math.min(change, Math.log(2 * stepFactor)) > Math.max(Math.log(stepFactor), chance);
-    this.decay(Math.exp(-spanMs / (isStep ? Math.min(stepMs, 2 * spanMs) : steadyMs)));
+    return Math.min(change, Math.log(2 * stepFactor)) > Math.max(Math.log(stepFactor), chance);
+  }
+
+  private add({ cells, spanMs, copies, work: localWork, count }: Interval): void {
+    this.decay(Math.exp(-spanMs / steadyMs));
     this.count += count;
     this.localWork += localWork;
-    this.seconds += Math.max(1, spanMs) / 1000;
+    this.seconds += spanMs / 1000;
     for (const { group, ops, work, unservedWork, anyCopy, anyCopyWork, applyWork, diskReads } of cells) {
       const sums = this.groups.get(group) ?? { queries: 0, work: 0, served: 0, diskReads: 0 };
       this.groups.set(group, sums);
@@ -70,6 +106,9 @@ export class DemandMeter {
       this.spread += anyCopyWork + onFollowers;
       this.applied += applyWork;
     }
+  }
+
+  private demand(): Demand {
     const groups = [...this.groups];
     const diskReads = groups.map(([, sums]) => sums.diskReads / Math.max(1, sums.served));
     return {
@@ -88,7 +127,7 @@ export class DemandMeter {
       sums.work *= factor;
       sums.served *= factor;
       sums.diskReads *= factor;
-      if (sums.work < idleWork * this.seconds) this.groups.delete(group);
+      if (factor === 0 || sums.work < idleWork * this.seconds) this.groups.delete(group);
     }
     this.seconds *= factor;
     this.count *= factor;

@@ -73,7 +73,11 @@ function isUneven(objective: Objective, node: number, period: number, hasBegun: 
   // Once declared load is due, the present shows how even it is.
   if (period !== present)
     return (model.periods[period]?.beginMs ?? 0) > 0 && own > burstSafeShare * model.limitIn(period);
-  return !isSafeByForecast(model, node);
+  // A peak that recurs is evened out by its average, and not by its latest sample.
+  const isKnown = model.periods.some(
+    ({ kind }, at) => kind === "recurring" && own <= model.utilization(node, at) + margin,
+  );
+  return !isKnown && !isSafeByForecast(model, node);
 }
 
 /** Whether most of the node's load has a trusted forecast, which leaves room for bursts. */

@@ -1,5 +1,5 @@
 // Remembers the distinct peaks of the last day, so that the layout which served one is kept for its return.
-// - No remembered peak is covered by another. A peak that returns is replaced by its latest measurement.
+// - No remembered peak is covered by another. A peak that returns follows its latest measurements.
 // - Loads are kept as shares of an average node's capacity, because that depends on the mix of requests at the time.
 // - Loads are compared fragment by fragment, and only large differences count, so noise does not add up.
 
@@ -27,6 +27,8 @@ const negligibleShare = 0.01;
 const differentShare = 0.3;
 /** A peak follows the load only near its height, or it would fade with the load. */
 const heightShare = 0.95;
+/** A peak is an average over about this many rounds. */
+const averagedRounds = 4;
 
 export function peakKeptMs({ horizonMs }: Policy): number {
   return keptHorizons * horizonMs;
@@ -34,13 +36,16 @@ export function peakKeptMs({ horizonMs }: Policy): number {
 
 export class PeakMemory {
   private peaks: Peak[] = [];
+  private observedMs = -Infinity;
 
   /** Notes the current load. Call once per round. */
   observe({ nowMs, nodes, fragments, loads }: PlanInput, policy: Policy): void {
     const capacity = meanCapacity(nodes);
     if (!(capacity > 0)) return;
     const now: FragmentLoads = new Map(fragments.map(({ id }, at) => [id, loads.now(at) / capacity]));
-    const total = [...now.values()].reduce((sum, load) => sum + load, 0);
+    const total = totalOf(now);
+    const gain = 1 - Math.exp(-Math.abs(nowMs - this.observedMs) / (averagedRounds * policy.roundMs));
+    this.observedMs = nowMs;
     const exceeds = (one: FragmentLoads, other: FragmentLoads, share = differentShare): boolean => {
       let excess = 0;
       for (const id of now.keys()) {
@@ -54,8 +59,12 @@ export class PeakMemory {
     const covering = this.peaks.filter((peak) => !exceeds(now, peak.loads));
     const same = covering.find((peak) => !exceeds(peak.loads, now));
     if (same !== undefined) {
-      if (!same.isPresent || total >= same.total) [same.loads, same.total] = [now, total];
-      else if (total >= heightShare * same.total) same.loads = now;
+      if (!same.isPresent) same.total = 0;
+      if (total >= heightShare * same.total) {
+        const earlier = same.loads;
+        same.loads = new Map([...now].map(([id, load]) => [id, gain * load + (1 - gain) * (earlier.get(id) ?? 0)]));
+        same.total = Math.max(same.total, Math.min(total, totalOf(same.loads)));
+      }
       Object.assign(same, { seenMs: nowMs, isPresent: true, hasRecurred: same.hasRecurred || !same.isPresent });
     } else if (covering.length === 0 && exceeds(now, new Map())) {
       const [higher, lower] = partition(this.peaks, (peak) => exceeds(peak.loads, now));
@@ -65,11 +74,11 @@ export class PeakMemory {
     }
   }
 
-  /** The peaks that are not going on now. */
+  /** A peak that is going on for the first time is left out, because it is the present. */
   scenariosFor({ nodes, fragments }: Pick<PlanInput, "nodes" | "fragments">): Scenario[] {
     const capacity = meanCapacity(nodes) || 0;
     return this.peaks
-      .filter(({ isPresent }) => !isPresent)
+      .filter(({ isPresent, hasRecurred }) => hasRecurred || !isPresent)
       .map(({ loads, hasRecurred }) => ({
         ...{ kind: hasRecurred ? "recurring" : "past", name: "", beginMs: 0, endMs: 0 },
         loads: fragments.map(({ id }) => capacity * (loads.get(id) ?? 0)),
@@ -90,6 +99,10 @@ export class PeakMemory {
       loads.delete(right);
     }
   }
+}
+
+function totalOf(loads: FragmentLoads): number {
+  return [...loads.values()].reduce((sum, load) => sum + load, 0);
 }
 
 function meanCapacity(nodes: PlanInput["nodes"]): number {

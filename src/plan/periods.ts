@@ -31,6 +31,10 @@ export const present = 0;
 export const certainWeight = 6;
 /** The correlation is measured on the primaries of this many nodes. */
 const sampledNodes = 4;
+/** A forecast within this multiple of a fragment's highest known load announces nothing new. */
+const familiarRatio = 1.5;
+/** A forecast whose upper tail exceeds its mean by this share of the fragment's peak does not know when that comes. */
+const vagueShare = 0.4;
 
 export function usesForecasts({ mode }: Policy): boolean {
   return mode === "predictive" || mode === "shadow";
@@ -54,6 +58,7 @@ export function outlookOf(input: PlanInput, policy: Policy): Outlook {
   ];
   const mean = new Float32Array(fragments.length * periods.length);
   const spread = new Float32Array(mean.length);
+  const peaks = scenarios.filter(({ kind }) => kind !== "declared");
   const tail = tailOf(policy, loads.samples);
   const scalesPerTail = 1 + Math.log(loads.samples / tail);
   const [middle, upper] = [new Float32Array(loads.steps), new Float32Array(loads.steps)];
@@ -61,6 +66,8 @@ export function outlookOf(input: PlanInput, policy: Policy): Outlook {
     const row = at * periods.length;
     mean[row] = loads.now(at);
     if (steps > 0) loads.summarise(at, tail, middle, upper);
+    const between = steps > 0 ? loadBetweenPeaks(input, peaks, at, middle, upper) : undefined;
+    if (between !== undefined) for (const amounts of [middle, upper]) amounts.fill(between);
     for (let step = 0; step < steps; step++) {
       mean[row + 1 + step] = middle[step] ?? 0;
       spread[row + 1 + step] = Math.max(0, (upper[step] ?? 0) - (middle[step] ?? 0)) / scalesPerTail;
@@ -69,6 +76,28 @@ export function outlookOf(input: PlanInput, policy: Policy): Outlook {
   }
   const outlook = { periods, mean, spread, correlation: 1 };
   return steps === 0 ? outlook : { ...outlook, correlation: correlationOf(input, outlook, tail, scalesPerTail) };
+}
+
+/**
+ * The load that stands in for the forecast of a fragment whose peaks are known, if the forecast cannot say when they
+ * come. Such forecasts would add up to peaks that have never coincided. Undefined if the forecast counts.
+ */
+function loadBetweenPeaks(
+  { loads, scenarios = [] }: PlanInput,
+  peaks: readonly Scenario[],
+  at: number,
+  middle: Float32Array,
+  upper: Float32Array,
+): number | undefined {
+  const seen = [loads.now(at), ...peaks.map((peak) => peak.loads[at] ?? 0)];
+  const [lowest, highest] = [Math.min(...seen), Math.max(...seen)];
+  const isDeclared = ({ kind, loads: own }: Scenario): boolean =>
+    kind === "declared" && (own[at] ?? 0) > familiarRatio * loads.now(at);
+  if (lowest >= vagueShare * highest || scenarios.some(isDeclared)) return undefined;
+  const recurs = peaks.some((peak) => peak.kind === "recurring" && familiarRatio * (peak.loads[at] ?? 0) > highest);
+  if (!loads.isForecast(at)) return recurs ? lowest : undefined;
+  const isVague = middle.some((load, step) => (upper[step] ?? 0) - load > vagueShare * Math.max(highest, load));
+  return isVague && (recurs || middle.every((load) => load <= familiarRatio * highest)) ? lowest : undefined;
 }
 
 /** The number of samples whose mean stands for the upper tail. It lies near the quantile that `risk` leaves out. */

@@ -95,9 +95,9 @@ function suspectsOf(start: LoadModel, needs: readonly Need[], whole: Search): Ma
 }
 
 /** Small pieces are worth it only against shedding, and only once the node's other fragments are free to move. */
-function minPieceShare({ objective: { model } }: Search, { node, worst, isOverload }: Need): number {
+function minPieceShare({ objective: { model } }: Search, { node, worst, utilization }: Need): number {
   const [coarse = 1, medium = 1] = pieceShares;
-  if (!isOverload || [...model.heldBy(node)].some(({ isBusy }) => isBusy)) return coarse;
+  if (utilization <= model.limitIn(worst) || [...model.heldBy(node)].some(({ isBusy }) => isBusy)) return coarse;
   const mayShed = (one: number): boolean => model.risk(one, worst, nearlyShedding(model, one)) > model.policy.risk;
   return model.open.some(mayShed) ? 0 : medium;
 }

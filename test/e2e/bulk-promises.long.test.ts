@@ -95,7 +95,7 @@ describe("bulk writers and passwords", function () {
       await guarded.client.admin.createTable({ name: "people" });
       const found = () => collect(guarded.client.table("people").scan({ filter: { "address.city": "Oslo" } }));
       const literal = await importFile("people", "people.csv", "id,address.city\na,Oslo\n");
-      assert.match(literal, /cannot reach the fields named "address.city".*--nest/);
+      assert.match(literal, /the fields named "address.city".* only by quoted paths.*--nest/);
       assert.equal((await found()).length, 0);
       assert.doesNotMatch(await importFile("people", "people.csv", undefined, "--nest"), /warning|^exit/);
       assert.equal((await found()).length, 1);

@@ -8,7 +8,7 @@ const scaling = { leastNodes: 3, mostNodes: 6 };
 describe("planning and scaling by measured capacity", () => {
   it("gives a node with half the CPU half the work at moderate load", () => {
     const { run, primaries } = cluster();
-    run(12, { work: 40, cores: [0.5], noise: [1.2, 1, 0.9] });
+    run(12, { work: 60, cores: [0.5], noise: [1.2, 1, 0.9] });
     assert.deepEqual(["n1", "n2", "n3"].map(primaries), [3, 6, 6]);
   });
 
@@ -37,7 +37,7 @@ describe("planning and scaling by measured capacity", () => {
   });
 
   it("relieves a full node at once, and does not undo that when the load is even again", () => {
-    const { sim, run, primaries } = cluster();
+    const { sim, run, primaries } = cluster(3, { splits: false });
     run(12, { work: 150, first: { work: 200, bottleneck: "cpu" } });
     assert.equal(primaries("n1"), 4);
     run(60, { work: 140 });
@@ -47,13 +47,13 @@ describe("planning and scaling by measured capacity", () => {
   it("relieves a node although the clocks of the nodes differ by more than a sample interval", () => {
     const { run, primaries, reportIntervals } = cluster();
     reportIntervals(7, 1, 1);
-    run(14, { work: 40, cores: [0.5] });
+    run(14, { work: 60, cores: [0.5] });
     assert.deepEqual(["n1", "n2", "n3"].map(primaries), [3, 6, 6]);
   });
 
   it("relieves a node whose limit keeps changing", () => {
     const { run, primaries } = cluster();
-    for (let second = 0; second < 25; second++) run(1, { work: 40, cores: [0.5 + second / 1000] });
+    for (let second = 0; second < 25; second++) run(1, { work: 60, cores: [0.5 + second / 1000] });
     assert.deepEqual(["n1", "n2", "n3"].map(primaries), [3, 6, 6]);
   });
 

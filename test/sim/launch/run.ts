@@ -88,7 +88,7 @@ function prepare(world: World, scenario: Scenario): void {
   const { scale, rows, copyBytesPerS } = scenario;
   const times = (["roundMs", "horizonMs", "coolDownMs", "splitCoolDownMs"] as const).map((name) => [
     name,
-    defaultPolicy()[name] / scale,
+    Math.max(500, defaultPolicy()[name] / scale),
   ]);
   const policy = { ...Object.fromEntries(times), prices: { copyBytesPerSecond: copyBytesPerS } };
   world.clock.runUntil(3000);

@@ -55,6 +55,15 @@ export interface Scenario {
   readonly endAtMs: number;
   /** How long a killed process stays down. */
   readonly downMs: number;
+  /** Unannounced load beside the event's, on random rows of a tenant. */
+  readonly bursts?: readonly Burst[];
+}
+
+export interface Burst {
+  readonly tenant: string;
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly rate: number;
 }
 
 export const defaultScale = 5;

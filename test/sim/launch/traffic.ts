@@ -5,7 +5,7 @@
 import { fieldsOf } from "../../../src/kernel/fields.js";
 import { subjects } from "../../../src/names/subjects.js";
 import type { World } from "../world.js";
-import { keyOf, type Row, type Scenario, totalRate } from "./scenario.js";
+import { type Burst, keyOf, type Row, type Scenario, totalRate } from "./scenario.js";
 
 export const table = "t";
 const deadlineMs = 1000;
@@ -44,6 +44,7 @@ export class Traffic {
     this.startMs = world.clock.nowMs;
     this.drive("baseRate", 0);
     if (scenario.case !== "absent") this.drive("eventRate", scenario.eventAtMs);
+    for (const burst of scenario.bursts ?? []) this.burst(burst);
   }
 
   /** Compares the table's final rows with the acknowledged writes. */
@@ -78,7 +79,20 @@ export class Traffic {
         schedule(count + 1);
       });
     };
-    schedule(0);
+    if (total > 0) schedule(0);
+  }
+
+  private burst({ tenant, fromMs, toMs, rate }: Burst): void {
+    const rows = this.scenario.rows.filter((row) => row.tenant === tenant);
+    const random = this.world.random.fork(`burst ${tenant} ${fromMs}`);
+    const schedule = (atMs: number): void => {
+      if (atMs >= toMs) return;
+      this.world.clock.at(this.startMs + atMs, () => {
+        this.send(rows[random.below(rows.length)] as Row, false, atMs);
+        schedule(atMs + 1000 / rate);
+      });
+    };
+    schedule(fromMs);
   }
 
   private send(row: Row, isWrite: boolean, atMs: number): void {
