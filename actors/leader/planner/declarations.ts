@@ -174,12 +174,19 @@ function partsIn(
   const fragments = (view.order.get(table.id) ?? [])
     .flatMap((id) => view.fragments.get(id) ?? [])
     .filter((fragment) => ranges === undefined || overlapsAny(ranges, fragment));
-  const usual = fragments.map(({ id }) => {
-    const { groups = new Map(), seconds = 0 } = state.planner.demands.get(id) ?? {};
-    const own = profile.group === everyGroup ? [...groups.values()] : [groups.get(profile.group)];
-    return { qps: own.reduce((sum: number, one) => sum + (one?.usualQps ?? 0), 0), seconds };
-  });
-  const total = usual.reduce((sum, { qps }) => sum + qps, 0);
+  const demands = fragments.map(({ id }) => state.planner.demands.get(id));
+  const ratesOf = (rate: "usualQps" | "ownQps"): number[] =>
+    demands.map((demand) => {
+      const own =
+        profile.group === everyGroup ? [...(demand?.groups.values() ?? [])] : [demand?.groups.get(profile.group)];
+      return own.reduce((sum: number, one) => sum + (one?.[rate] ?? 0), 0);
+    });
+  // A fragment that has not been measured yet would seem idle.
+  const countsOf = (rate: "usualQps" | "ownQps", period: "seconds" | "ownSeconds"): number[] => {
+    const seconds = Math.min(...demands.map((one) => one?.[period] ?? 0));
+    return ratesOf(rate).map((qps) => qps * seconds);
+  };
+  const total = ratesOf("usualQps").reduce((sum, qps) => sum + qps, 0);
   if ((known.windows[0]?.fromMs ?? 0) > context.wallMs) known.usual.set(name, total);
   else if (!known.usual.get(name)) known.usual.set(name, total / Math.max(1, profile.factor));
   const qps = isMultiplier(profile)
@@ -188,14 +195,13 @@ function partsIn(
   const byKeys = sharesOfKeys(view, table.id, positions);
   const rowsOf = (fragment: FragmentView): number =>
     fragments.length === 1 ? 1 : rowsIn(round, fragment, ranges, known.counts, mayAsk);
-  // A fragment that has not been measured yet would seem idle.
-  const seconds = Math.min(...usual.map((one) => one.seconds));
+  // The pieces of a cut by rows inherit even loads, which would hide the skew that they measure afterwards.
   const shares =
     positions.length > 0
       ? fragments.map(({ id }) => (byKeys.get(id) ?? 0) / positions.length)
-      : blendedShares(
+      : [countsOf("usualQps", "seconds"), countsOf("ownQps", "ownSeconds")].reduce(
+          (prior, counts) => blendedShares(prior, counts),
           fragments.map(rowsOf),
-          usual.map((one) => one.qps * seconds),
         );
   return fragments.flatMap(({ id }, at) => {
     const own = qps * (shares[at] ?? 0);

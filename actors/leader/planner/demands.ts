@@ -13,6 +13,8 @@ export interface GroupDemand {
   readonly work: number;
   /** The mean rate of the last `KnownDemand.seconds`. */
   readonly usualQps: number;
+  /** The same for `KnownDemand.ownSeconds`, without the share that was assumed at a split. */
+  readonly ownQps: number;
   /** An idle group keeps its price, because load may still be forecast for it. */
   readonly price: MeanPrice;
   /** The reads of a query that miss the cache. */
@@ -23,6 +25,8 @@ export interface KnownDemand extends Omit<Demand, "groups" | "to" | "diskReads">
   readonly groups: ReadonlyMap<string, GroupDemand>;
   /** For how long the fragment's keys have been observed, up to `usualSeconds`. */
   readonly seconds: number;
+  /** The same since its last split or merge. */
+  readonly ownSeconds: number;
   /** `work` in the last report, which identifies a report of release 0.4 from before a split or merge. */
   readonly reportedWork: number;
 }
@@ -65,10 +69,17 @@ export function updateDemands(
 function updated(known: KnownDemand | undefined, report: Demand, elapsed: number): KnownDemand {
   const { groups: reported, to: _to, diskReads: misses, ...rates } = report;
   const seconds = Math.min(usualSeconds, known === undefined ? firstSeconds : known.seconds + elapsed);
-  const gain = Math.min(1, elapsed / seconds);
+  const ownSeconds = Math.min(seconds, (known?.ownSeconds ?? 0) + elapsed);
+  const [gain, ownGain] = [Math.min(1, elapsed / seconds), elapsed < ownSeconds ? elapsed / ownSeconds : 1];
   const groups = new Map<string, GroupDemand>();
   for (const [group, one] of known?.groups ?? [])
-    groups.set(group, { ...one, qps: 0, work: 0, usualQps: (1 - gain) * one.usualQps });
+    groups.set(group, {
+      ...one,
+      qps: 0,
+      work: 0,
+      usualQps: (1 - gain) * one.usualQps,
+      ownQps: (1 - ownGain) * one.ownQps,
+    });
   for (const [at, [group, qps, work]] of reported.entries()) {
     const before = groups.get(group);
     const price = updatePrice(
@@ -80,9 +91,10 @@ function updated(known: KnownDemand | undefined, report: Demand, elapsed: number
     groups.delete(group);
     // A tenant may have been counted in its client group until now.
     const usualQps = before === undefined ? qps : before.usualQps + gain * qps;
-    groups.set(group, { qps, work, usualQps, price, diskReads: misses?.[at] ?? 0 });
+    const ownQps = before === undefined ? qps : before.ownQps + ownGain * qps;
+    groups.set(group, { qps, work, usualQps, ownQps, price, diskReads: misses?.[at] ?? 0 });
   }
-  return { ...rates, groups: new Map([...groups].slice(-maxGroups)), seconds, reportedWork: rates.work };
+  return { ...rates, groups: new Map([...groups].slice(-maxGroups)), seconds, ownSeconds, reportedWork: rates.work };
 }
 
 /** Returns whether the split or merge was new. */
@@ -102,7 +114,7 @@ function inherit(demands: Demands, reshape: PastReshape, child: FragmentView | u
     const { qps = 0, work = 0, usualQps = 0 } = groups.get(group) ?? {};
     groups.set(group, { ...one, qps: qps + one.qps, work: work + one.work, usualQps: usualQps + one.usualQps });
   }
-  demands.set(fragment, { ...left, qps: left.qps + right.qps, work: left.work + right.work, groups });
+  demands.set(fragment, { ...left, qps: left.qps + right.qps, work: left.work + right.work, groups, ownSeconds: 0 });
   demands.delete(other);
   return true;
 }
@@ -117,5 +129,5 @@ function part(whole: KnownDemand, shareOf: (group: string) => number, restShare:
     qps += (share - restShare) * one.qps;
     work += (share - restShare) * one.work;
   }
-  return { ...whole, qps: Math.max(0, qps), work: Math.max(0, work), groups };
+  return { ...whole, qps: Math.max(0, qps), work: Math.max(0, work), groups, ownSeconds: 0 };
 }

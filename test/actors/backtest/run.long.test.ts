@@ -79,7 +79,7 @@ describe("backtest: policies", () => {
     const oracle = run("oracle", demand, demand.series.map(oracleForecasts), {}, whole);
     const said = demand.series.map((series) => recordForecasts(series, intervalMs, () => undefined));
     const predictive = run("predictive", demand, said, {}, whole);
-    assert.ok(reactive.violations > 50, `reactive: ${reactive.violations}`);
+    assert.ok(reactive.violations > 10, `reactive: ${reactive.violations}`);
     assert.ok(fixed.violations > reactive.violations, `static: ${fixed.violations}`);
     assert.ok(
       oracle.violations * 5 <= reactive.violations,

@@ -38,9 +38,9 @@ describe("planning and scaling by measured capacity", () => {
 
   it("relieves a full node at once, and does not undo that when the load is even again", () => {
     const { sim, run, primaries } = cluster(3, { splits: false });
-    run(12, { work: 150, first: { work: 200, bottleneck: "cpu" } });
+    run(12, { work: 120, first: { work: 200, bottleneck: "cpu" } });
     assert.equal(primaries("n1"), 4);
-    run(60, { work: 140 });
+    run(60, { work: 120 });
     assert.equal(sim.view().pastMoves.length, 1);
   });
 

@@ -53,8 +53,18 @@ describe("work accounting", () => {
       });
       return Math.round(10 * (rates.at(-1) ?? 0));
     };
-    assert.deepEqual([rateAfter(100, 100, 0), rateAfter(100, 100, 600)], [1, 594]);
+    assert.deepEqual([rateAfter(100, 100, 0), rateAfter(100, 100, 600)], [0, 600]);
     assert.deepEqual([rateAfter(4, 4, 4, 4, 1), rateAfter(4, 4, 4, 4, 7)], [3, 5]);
+  });
+
+  it("follows a step within two seconds if each sample has few requests", () => {
+    const [meter, counter] = [new DemandMeter(), createCounter()];
+    const rates = [...Array(100).fill(4), ...Array(10).fill(0)].map((count) => {
+      for (let left = count; left > 0; left--) addTo(counter.cell(16, 1, "shop"), get, 0, 0, 1);
+      return meter.note(counter.take(), 200, 1).qps;
+    });
+    assert.equal(Math.round(rates[99] ?? 0), 20);
+    assert.ok((rates.at(-1) ?? 20) < 10, `${rates.at(-1)}`);
   });
 
   it("does not let one expensive query reprice a forecast", () => {

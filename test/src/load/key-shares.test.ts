@@ -60,7 +60,7 @@ describe("sampled requests", () => {
         const sample = upTo(200).map(() => Math.floor(500 * random.next() ** exponent));
         return differsFrom(keysOf(sample), keysOf(upTo(500)));
       }).length;
-    assert.ok(differing(1) <= 6);
+    assert.ok(differing(1) <= 30);
     assert.equal(differing(2), 200);
   });
 

@@ -14,7 +14,7 @@ function memoryOf(...rounds: readonly (readonly number[])[]) {
     const nodes = nodesOf({ n1: 100 });
     memory.observe({ nowMs, grid, nodes, fragments, moves: [], loads: loadsOf(fragments, grid, 0) }, policy);
   };
-  for (const loads of rounds) observe(loads);
+  for (const [at, loads] of rounds.entries()) observe(loads, at * 600_000);
   const peaks = (ids = [0, 1, 2]) =>
     memory
       .scenariosFor({ nodes: nodesOf({ n1: 100 }), fragments: ids.map((id) => ({ id, places: [], bytes: 0 })) })
@@ -34,6 +34,13 @@ describe("the planner's memory of peaks", () => {
   it("notices that a peak has returned, also a higher one, and takes its latest height", () => {
     for (const height of [250, 600])
       assert.deepEqual(memoryOf([280, 5, 5], quiet, [height, 5, 5], quiet).peaks(), [["recurring", height, 5, 5]]);
+  });
+
+  it("averages a peak over several rounds", () => {
+    const { observe, peaks } = memoryOf([200, 200, 5]);
+    observe([260, 150, 5], policy.roundMs);
+    observe(quiet, 2 * policy.roundMs);
+    assert.deepEqual(peaks(), [["past", 213, 189, 5]]);
   });
 
   it("has no peak for a load that is steady, however noisy", () => {
