@@ -128,6 +128,14 @@ export class LoadModel {
     return Math.max(full, Math.min(1, mean * unevenness));
   }
 
+  /** Whether load is declared for the present, in a cluster that is busy enough for evenness to count. */
+  isAtDeclaredPeak(): boolean {
+    return this.periods.some(
+      ({ kind, beginMs }, period) =>
+        kind === "declared" && beginMs <= 0 && (this.meanUtilizations[period] ?? 0) > this.policy.reactive.floorShare,
+    );
+  }
+
   meanOf({ at, share }: Part, period: number): number {
     return share * (this.outlook.mean[at * this.periods.length + period] ?? 0);
   }

@@ -70,9 +70,9 @@ function isUneven(objective: Objective, node: number, period: number, hasBegun: 
   const arrivals = model.noiseOn(node) / model.capacityOf(node);
   const margin = Math.max((hasBegun ? calmExcess : hotExcess) * mean, noiseShare, arrivals);
   if (own <= objective.levelIn(period) || own - mean <= margin) return false;
-  // Once declared load is due, the present shows how even it is.
-  if (period !== present)
-    return (model.periods[period]?.beginMs ?? 0) > 0 && own > burstSafeShare * model.limitIn(period);
+  // The layout for declared load stays while it arrives, because the measurements of some fragments lag.
+  if (model.isAtDeclaredPeak()) return false;
+  if (period !== present) return own > burstSafeShare * model.limitIn(period);
   // A peak that recurs is evened out by its average, and not by its latest sample.
   const isKnown = model.periods.some(
     ({ kind }, at) => kind === "recurring" && own <= model.utilization(node, at) + margin,

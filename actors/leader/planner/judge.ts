@@ -34,7 +34,7 @@ export function allows(state: LeaderState, view: ClusterView, step: CountStep, c
   // A new leader does not know yet what its predecessor has placed for.
   if (last === undefined) return isIdle || !(view.pastMoves.some(isPlanners) || view.pastReshapes.some(isPlanners));
   const isCooling = context.wallMs - (begun.get(fragment.id) ?? -Infinity) < policy.coolDownMs;
-  if ((isCooling || isUnfinished(last) || isAtDeclaredPeak(last)) && !hasArrived(state, step.to, context.nowMs))
+  if ((isCooling || isUnfinished(last) || last.model.isAtDeclaredPeak()) && !hasArrived(state, step.to, context.nowMs))
     return false;
   const { objective, part, next } = locate(state, last, view, step);
   if (part === undefined) return fragment.splitCause !== "load";
@@ -46,14 +46,6 @@ function isUnfinished({ input, plan, policy }: Round): boolean {
   const isDue = ({ isUrgent, kind, startMs }: Action): boolean =>
     (isUrgent === true || kind === "split") && startMs - plan.atMs <= policy.roundMs;
   return input.nodes.some((node) => node.defersRelief) || plan.actions.some(isDue);
-}
-
-/** Counts can wait until an announced peak is over. */
-function isAtDeclaredPeak({ model, policy }: Round): boolean {
-  return model.periods.some(
-    ({ kind, beginMs }, period) =>
-      kind === "declared" && beginMs <= 0 && (model.meanUtilizations[period] ?? 0) > policy.reactive.floorShare,
-  );
 }
 
 /** A node that has just joined or returned gets its share without waiting for the planner. */

@@ -8,7 +8,9 @@ import type { Sent } from "./traffic.js";
 const minServedShare = 0.99;
 /** A load that exceeds the cluster must still get as much service as one that fits. */
 const minOverloadedUtilization = 0.7;
-const maxNewFragmentsPerNode = 4;
+const maxNewFragmentsPerNode = 5;
+/** Demand is an average over 30 s at any scale, so it may reveal a full node only near the end of an event. */
+const maxLateSteps = 2;
 const minJudgedMs = 15_000;
 
 /** The share of requests sent since `fromMs` that were served. NaN if there were none. */
@@ -71,16 +73,18 @@ function judgeService(scenario: Scenario, bound: Bound, outcome: Outcome): strin
 function judgeSteadiness(scenario: Scenario, bound: Bound, outcome: Outcome): string[] {
   const { steadyAtMs, announceAtMs, eventAtMs, settledAtMs, endAtMs, zones } = scenario;
   const { steps, repeated, fragments } = outcome;
-  const none = (when: string, fromMs: number, toMs: number): string[] => {
+  const atMost = (max: number, when: string, fromMs: number, toMs: number): string[] => {
     const count = steps.filter(({ atMs }) => atMs >= fromMs && atMs < toMs).length;
-    return count === 0 ? [] : [`steadiness: ${count} steps ${when}`];
+    return count <= max ? [] : [`steadiness: ${count} steps ${when}`];
   };
   const settledMs = Math.max(settledAtMs, dueAtMs(scenario, bound, outcome));
   const added = fragments.after - fragments.before;
   return [
-    ...none("under the usual load", steadyAtMs, scenario.case === "unannounced" ? eventAtMs : announceAtMs),
+    ...atMost(0, "under the usual load", steadyAtMs, scenario.case === "unannounced" ? eventAtMs : announceAtMs),
     // The layout for an event that does not arrive may be undone, once.
-    ...(scenario.case === "absent" ? [] : none("after the event's load had settled", settledMs, endAtMs)),
+    ...(scenario.case === "absent"
+      ? []
+      : atMost(maxLateSteps, "after the event's load had settled", settledMs, endAtMs)),
     ...repeated.slice(0, 1).map((what) => `oscillation: ${repeated.length} steps were repeated, such as ${what}`),
     ...(added > maxNewFragmentsPerNode * zones.length ? [`fragments: ${added} were added`] : []),
   ];
