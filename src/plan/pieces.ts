@@ -94,10 +94,12 @@ function suspectsOf(start: LoadModel, needs: readonly Need[], whole: Search): Ma
   return new Map([...suspects].sort((a, b) => loadOf(b) - loadOf(a)));
 }
 
-/** Small pieces are worth it only against shedding, and only once the node's other fragments are free to move. */
+/** Small pieces are worth it only against avoidable shedding, and only once the node's other fragments are free to move. */
 function minPieceShare({ objective: { model } }: Search, { node, worst, utilization }: Need): number {
   const [coarse = 1, medium = 1] = pieceShares;
-  if (utilization <= model.limitIn(worst) || [...model.heldBy(node)].some(({ isBusy }) => isBusy)) return coarse;
+  const isHopeless = (model.meanUtilizations[worst] ?? 0) > 1;
+  if (isHopeless || utilization <= model.limitIn(worst) || [...model.heldBy(node)].some(({ isBusy }) => isBusy))
+    return coarse;
   const mayShed = (one: number): boolean => model.risk(one, worst, nearlyShedding(model, one)) > model.policy.risk;
   return model.open.some(mayShed) ? 0 : medium;
 }

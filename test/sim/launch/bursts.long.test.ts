@@ -7,7 +7,7 @@ import { runLaunch } from "./run.js";
 import { type Scenario, scenarioOf } from "./scenario.js";
 
 const [cycleMs, burstMs] = [72_000, 12_000];
-const cycles = Number(process.env.CYCLES ?? 3);
+const cycles = 3;
 const tenants = Array.from({ length: 12 }, (_, at) => `t${String(at).padStart(2, "0")}`);
 const turns = ["t02", "t05", "t09"];
 
@@ -32,18 +32,7 @@ describe("simulated recurring bursts", function () {
   this.timeout(600_000);
 
   it("are served by a layout that stays", async () => {
-    const { sent, steps, fragments, damage } = runLaunch(burstsOf(Number(process.env.SEED ?? 1)), await loadHash());
-    if (process.env.TELL) {
-      for (const s of steps) console.log((s.atMs / 1000).toFixed(1), s.kind, s.what, s.why.slice(0, 150));
-      for (let c = 0; c < cycles; c++)
-        console.log(
-          "CYCLE",
-          c + 1,
-          servedShare(sent, c * cycleMs, (c + 1) * cycleMs).toFixed(4),
-          steps.filter((s) => Math.floor(s.atMs / cycleMs) === c && s.kind !== "split" && s.kind !== "merge").length,
-          fragments.after,
-        );
-    }
+    const { sent, steps, fragments, damage } = runLaunch(burstsOf(1), await loadHash());
     const lastMs = (cycles - 1) * cycleMs;
     const late = steps.filter(({ atMs }) => atMs >= lastMs);
     assert.deepEqual(damage, []);
