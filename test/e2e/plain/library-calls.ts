@@ -127,6 +127,10 @@ export const libraryCalls: Readonly<Record<string, LibraryCall>> = {
       same(groups, [{ count: 3, sum_n: 6, group: { tenant: partition } }]);
     },
   },
+  "Table.count": {
+    requests: ["aggregate"],
+    run: async ({ orders, partition }) => same(await orders.count({ partition }), 3),
+  },
   "Table.watch": {
     requests: ["watch"],
     async run({ orders, partition }) {
