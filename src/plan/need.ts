@@ -44,11 +44,14 @@ export function needOf(objective: Objective, node: number, hasBegun: boolean): N
   const beginOf = (period: number): number => model.periods[period]?.beginMs ?? 0;
   const first = own.reduce((a, b) => (beginOf(b) < beginOf(a) ? b : a));
   const worst = own.reduce((a, b) => ((costs[b] ?? 0) > (costs[a] ?? 0) ? b : a));
-  const isUrgent = full.some(
-    (period) =>
-      (period === present || model.periods[period]?.kind === "declared") &&
-      model.utilization(node, period) > nearlyShedding(model, node),
-  );
+  // If every node is saturated, no step lowers the shed load, and the estimates of capacity follow the placement.
+  const isUrgent =
+    model.open.some((other) => model.nodes[other]?.isSaturated !== true) &&
+    full.some(
+      (period) =>
+        (period === present || model.periods[period]?.kind === "declared") &&
+        model.utilization(node, period) > nearlyShedding(model, node),
+    );
   return {
     ...{ node, first, worst, deadlineMs: beginOf(first), isOverload: full.length > 0, isUrgent },
     cause: first === present ? "present" : "forecast",

@@ -36,11 +36,11 @@ describe("planning and scaling by measured capacity", () => {
     }
   });
 
-  it("relieves a full node at once, and does not undo that when the load is even again", () => {
+  it("relieves a full node at once, and then moves nothing while the load stays", () => {
     const { sim, run, primaries } = cluster(3, { splits: false });
     run(12, { work: 120, first: { work: 200, bottleneck: "cpu" } });
     assert.equal(primaries("n1"), 4);
-    run(60, { work: 120 });
+    run(60, { work: 120, first: { work: 200 } });
     assert.equal(sim.view().pastMoves.length, 1);
   });
 

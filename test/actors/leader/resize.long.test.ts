@@ -128,6 +128,14 @@ describe("saturation although the demand seems to fit", () => {
     assert.equal(run(6, saturated(5)).scaling?.nodes, 5);
   });
 
+  it("moves no fragment twice while every node is saturated", () => {
+    const { sim, run } = cluster(3, { roundMs: 500 });
+    run(10, { ...saturated(5), first: { ...saturated(5), work: 30 } });
+    run(20, saturated(5));
+    const moved = sim.view().pastMoves.flatMap(({ cause, fragment }) => (cause === "plan" ? fragment : []));
+    assert.deepEqual(moved, [...new Set(moved)]);
+  });
+
   it("cancels a drain only if queries are rejected", () => {
     const { sim, run } = cluster(4, { mode: "reactive", scaling });
     withholdDigests(sim);
