@@ -26,6 +26,8 @@ export interface Need {
 
 /** Differences in utilization below this are errors of measurement, and have no effect on latency. */
 export const noiseShare = 0.03;
+/** Of a node's limit. */
+export const nearlyFullShare = 0.9;
 /** A node whose load is known to stay within this fraction of its limit also has room for unexpected bursts. */
 const burstSafeShare = 0.6;
 
@@ -75,6 +77,8 @@ function isUneven(objective: Objective, node: number, period: number, hasBegun: 
   if (own <= objective.levelIn(period) || own - mean <= margin) return false;
   // The layout for declared load stays while it arrives, because the measurements of some fragments lag.
   if (model.isAtDeclaredPeak()) return false;
+  // A recurring peak is known only from samples, so it would be evened out anew after each.
+  if (model.periods[period]?.kind === "recurring") return own > nearlyFullShare * model.limitIn(period);
   if (period !== present) return own > burstSafeShare * model.limitIn(period);
   // A peak that recurs is evened out by its average, and not by its latest sample.
   const isKnown = model.periods.some(

@@ -59,6 +59,7 @@ export function outlookOf(input: PlanInput, policy: Policy): Outlook {
   const mean = new Float32Array(fragments.length * periods.length);
   const spread = new Float32Array(mean.length);
   const peaks = scenarios.filter(({ kind }) => kind !== "declared");
+  const hasRecurred = peaks.some(({ kind }) => kind === "recurring");
   const tail = tailOf(policy, loads.samples);
   const scalesPerTail = 1 + Math.log(loads.samples / tail);
   const [middle, upper] = [new Float32Array(loads.steps), new Float32Array(loads.steps)];
@@ -68,9 +69,13 @@ export function outlookOf(input: PlanInput, policy: Policy): Outlook {
     if (steps > 0) loads.summarise(at, tail, middle, upper);
     const between = steps > 0 ? loadBetweenPeaks(input, peaks, at, middle, upper) : undefined;
     if (between !== undefined) for (const amounts of [middle, upper]) amounts.fill(between);
+    const highest = peaks.reduce((max, peak) => Math.max(max, peak.loads[at] ?? 0), loads.now(at));
     for (let step = 0; step < steps; step++) {
-      mean[row + 1 + step] = middle[step] ?? 0;
-      spread[row + 1 + step] = Math.max(0, (upper[step] ?? 0) - (middle[step] ?? 0)) / scalesPerTail;
+      const expected = middle[step] ?? 0;
+      // Once peaks recur, they say more about a fragment's bursts than the errors of its young or inherited forecast.
+      const maxUpper = hasRecurred ? familiarRatio * Math.max(highest, expected) : Infinity;
+      mean[row + 1 + step] = expected;
+      spread[row + 1 + step] = Math.max(0, Math.min(maxUpper, upper[step] ?? 0) - expected) / scalesPerTail;
     }
     for (const [index, scenario] of scenarios.entries()) mean[row + 1 + steps + index] = scenario.loads[at] ?? 0;
   }

@@ -6,7 +6,7 @@
 import { predictiveCooldownMs } from "../config/policy.js";
 import { Budget } from "./budget.js";
 import type { Part } from "./load-model.js";
-import { type Need, needOf } from "./need.js";
+import { type Need, nearlyFullShare, needOf } from "./need.js";
 import type { Objective } from "./objective.js";
 import { present, usesForecasts } from "./periods.js";
 import { isRoleFirst, priceOf } from "./price.js";
@@ -39,7 +39,6 @@ const destinationsTried = 3;
 const maxSteps = 256;
 const passes = 3;
 const refusalsPerNode = 4;
-const nearlyFullShare = 0.9;
 const similarShare = 0.98;
 /** A part is not worth a step below this fraction of the load of its node's average part. */
 const crumbShare = 0.1;
