@@ -52,8 +52,16 @@ function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
 
+/** Bytes are equal at any depth whether or not they are a `Buffer`. */
 function isEqual(a: unknown, b: unknown): boolean {
-  return a instanceof Uint8Array && b instanceof Uint8Array ? Buffer.compare(a, b) === 0 : isDeepStrictEqual(a, b);
+  return isDeepStrictEqual(withPlainBytes(a), withPlainBytes(b));
+}
+
+function withPlainBytes(value: unknown): unknown {
+  if (value instanceof Uint8Array) return Uint8Array.from(value);
+  if (Array.isArray(value)) return value.map(withPlainBytes);
+  if (!isObject(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, withPlainBytes(one)]));
 }
 
 function onText(test: (found: string, operand: string) => boolean): Test {
