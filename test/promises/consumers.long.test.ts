@@ -40,10 +40,13 @@ describe("the manual on consumers", function () {
     }
     assert.ok(await succeeds(() => inheritReplicas(connection)));
     const found: unknown[] = [];
+    // The server reports an added replica only once that has joined the consumer's group.
     for (const [at, count] of counts.entries())
       await succeeds(async () => {
         const { config, cluster } = await consumers.info("CHANGES_t", `c${count}`);
-        found[at] = [config.num_replicas, 1 + (cluster?.replicas?.length ?? 0)];
+        const replicas = 1 + (cluster?.replicas?.length ?? 0);
+        found[at] = [config.num_replicas, replicas];
+        assert.equal(replicas, count === 1 ? 1 : 3);
       });
     assert.deepEqual(found, [
       [1, 1],
