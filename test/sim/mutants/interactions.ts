@@ -54,7 +54,7 @@ export const interactions: readonly Mutant[] = [
   },
   {
     name: "phantomsIgnored",
-    firstSeed: 24,
+    firstSeed: 22,
     what: "a read-only transaction misses rows that enter and leave its filter",
     features: ["transactions", "functions"],
     tamper: onEffects(
