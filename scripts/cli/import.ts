@@ -4,6 +4,7 @@
 import type { Command } from "commander";
 import { type Client, FaultError, type TableInfo } from "../../cluster/client/index.js";
 import { loadHash } from "../../cluster/platform/hash.js";
+import { limits } from "../../src/config/limits.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import { readIndexes, readQuotas } from "../backup/settings.js";
@@ -175,8 +176,7 @@ async function load(client: Client, job: ImportJob, sorter: RowSorter): Promise<
   if (earlier.rows > 0 && earlier.order !== order?.fingerprint) throw otherImport(source.name);
   const writer = createRowWriter(client.table<object>(info.name), await loadFragmentMap(client, info, hash), {
     inFlightRows: flags.inFlight ?? defaultInFlightRows,
-    deadlineMs: flags.deadline ?? defaultDeadlineMs,
-    stallTimeoutMs: flags.deadline ?? defaultTimeoutMs,
+    ...importTimeouts(flags.deadline),
     skipped: earlier.rows,
     isOrdered,
   });
@@ -193,6 +193,14 @@ async function load(client: Client, job: ImportJob, sorter: RowSorter): Promise<
   const skipped = expired === 0 ? [] : [`skipped ${counted(expired, "row")} that had expired`];
   const notes = [...rows.notes, ...names.notes, ...keys.notes(), ...skipped, ...empty];
   return { rows: acknowledged, expired, skip: earlier.rows, notes };
+}
+
+/** `--deadline` is the time without progress, which may exceed the longest deadline of a request. */
+export function importTimeouts(deadlineMs: number | undefined): { deadlineMs: number; stallTimeoutMs: number } {
+  return {
+    deadlineMs: Math.min(deadlineMs ?? defaultDeadlineMs, limits.deadlineMs),
+    stallTimeoutMs: deadlineMs ?? defaultTimeoutMs,
+  };
 }
 
 function advanceCheck({ info, source }: ImportJob, unique: readonly IndexShape[], charges: PutCharges): Visitor {

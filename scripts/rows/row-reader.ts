@@ -3,6 +3,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { FaultError, type Page, type Row, type ScanOptions, type Table } from "../../cluster/client/index.js";
 import { forIteration } from "../../cluster/client/partial-pages.js";
+import { limits } from "../../src/config/limits.js";
 import { unlessAborted } from "./retry.js";
 
 /** Nodes treat a scan with more than the default limit as background work. They also limit the bytes of a page. */
@@ -24,9 +25,10 @@ export async function* readPagesWithCursors(
   timeoutMs: number,
   signal?: AbortSignal,
 ): AsyncGenerator<Page<object>> {
+  const deadlineMs = Math.min(options.deadlineMs ?? pageDeadlineMs, limits.deadlineMs);
   const ask = (cursor?: string): Promise<Page<object>> => {
     const page = retryUntilTimeout(
-      () => table.page({ deadlineMs: pageDeadlineMs, ...forIteration(options), ...(cursor ? { cursor } : {}) }),
+      () => table.page({ ...forIteration(options), deadlineMs, ...(cursor ? { cursor } : {}) }),
       timeoutMs,
       signal,
     );

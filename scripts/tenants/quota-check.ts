@@ -1,6 +1,6 @@
 // Checks before a bulk write that its result fits into the quotas.
 
-import { type Client, FaultError, type Key, type TableInfo } from "../../cluster/client/index.js";
+import { type Client, FaultError, type Key, type Row, type Table, type TableInfo } from "../../cluster/client/index.js";
 import { byteText } from "../../src/kernel/bytes.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { CurrentQuota } from "../backup/settings.js";
@@ -69,9 +69,20 @@ export class PutCharges {
     if (quotaError(quotas, charges, writer) === undefined) return;
     const keys = [...this.rows.values()].map(({ key }) => key);
     for (let at = 0; at < keys.length; at += keysPerRead)
-      for (const row of await withRetries(() => client.table(table.name).getMany(keys.slice(at, at + keysPerRead))))
+      for (const row of await readRows(client.table(table.name), keys.slice(at, at + keysPerRead)))
         if (row !== null) before(check({ ...row, number: 0 }));
     const error = quotaError(quotas, charges, writer);
     if (error !== undefined) throw error;
+  }
+}
+
+/** Halves a read whose rows do not fit into one reply. */
+async function readRows(table: Table, keys: readonly Key[]): Promise<readonly (Row<object> | null)[]> {
+  try {
+    return await withRetries(() => table.getMany(keys));
+  } catch (error) {
+    if (!(error instanceof FaultError) || error.code !== "TOO_LARGE" || keys.length === 1) throw error;
+    const half = Math.ceil(keys.length / 2);
+    return [...(await readRows(table, keys.slice(0, half))), ...(await readRows(table, keys.slice(half)))];
   }
 }
