@@ -66,10 +66,7 @@ export const incidentMeanings: Readonly<Record<string, { readonly is: string; re
   },
   parkedDiscarded: { is: "Parked rows were deleted, so they will be copied in full if needed", cure: "" },
   parkedDamaged: { is: "Parked rows are damaged, and are copied again", cure: "check the node's disk" },
-  storeCorrupt: {
-    is: "The node read damaged data and stopped",
-    cure: "check its disk, move its folder away, start it",
-  },
+  storeCorrupt: { is: "A replica's metadata is damaged, so its rows are copied again", cure: "check the node's disk" },
 };
 
 const outcomes: Readonly<Record<string, string>> = {
