@@ -135,8 +135,7 @@ async function series({ series: all, next, total, stepMs }: ForecastResult): Pro
       short(one.recent.at(-1) ?? undefined),
       short(one.max[median]),
       short(one.max[high]),
-      ...(learningMs(one.record.matured, stepMs) > 0 ? ["learning", ""] : [insideOf(one.record), ratioOf(one.record)]),
-      one.record.drifting > 0 ? "yes" : "no",
+      ...accuracyCells(one.record, stepMs),
       modelsOf(one),
       one.profiles.map(({ name, trust }) => `${name} (trusted ${Math.round(trust * 100)} %)`).join(" "),
     ]),
@@ -155,6 +154,12 @@ async function records({ total, forecasters, levels }: ForecastResult): Promise<
     await write(
       `forecaster ${id}: ${count} series, ${rebuilding} being rebuilt, ${fitsWaiting} fits waiting (oldest for ${fitWaitMs} ms), ${fitsFailed} failed\n`,
     );
+}
+
+/** The columns `COVERS 90 %`, `LOSS/NAIVE` and `DRIFTS`. */
+export function accuracyCells(record: ForecastAccuracy, stepMs: number): readonly string[] {
+  const isLearning = learningMs(record.matured, stepMs) > 0;
+  return [...(isLearning ? ["learning", ""] : [insideOf(record), ratioOf(record)]), record.drifting > 0 ? "yes" : "no"];
 }
 
 function insideOf({ coverage }: ForecastAccuracy): string {

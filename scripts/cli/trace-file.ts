@@ -21,7 +21,7 @@ export interface RecordedSeries extends TraceSeries {
 export type TraceOptions = Pick<TraceBuilderOptions, "series" | "repeats">;
 
 /** Each row takes 16 bytes. */
-const maxRows = 50_000_000;
+export const maxRows = 50_000_000;
 /** Minimum file size for showing progress. */
 const longBytes = 16 * 1024 * 1024;
 

@@ -1,7 +1,7 @@
 // A node's disk fills up while the disk of NATS has space. Mounting the small disk requires root.
 
 import assert from "node:assert/strict";
-import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../cluster/client/index.js";
@@ -106,6 +106,7 @@ describe("a node's full disk", () => {
     }
     for (let n = 0; n < 10; n++) assert.deepEqual((await rows.get(`r${n}`))?.doc, doc);
     assert.equal(await rows.get("rejected"), null);
+    assert.match(await readFile(join(dataDir, "nodes/n1/host.log"), "utf8"), /diskRecovered/);
   });
 
   it("/healthz fails once a host is no longer restarted", async () => {

@@ -118,6 +118,19 @@ describe("the manual on the outlook", () => {
     );
   });
 
+  it("shows the six busiest tables of the heat map separately", () => {
+    const fragments = Array.from({ length: 400 }, (_, at) => ({
+      table: `t${at % 10}`,
+      peak: at % 10,
+      hasPlannedStep: false,
+    }));
+    const rows = rowsOf(fragments.sort((a, b) => a.peak - b.peak));
+    const separate = rows.flatMap((row) =>
+      new Set(row.map(({ table }) => table)).size === 1 ? (row[0]?.table ?? []) : [],
+    );
+    assert.deepEqual([...new Set(separate)].sort(), ["t4", "t5", "t6", "t7", "t8", "t9"]);
+  });
+
   it("shares rows of the heat map beyond 36 fragments, except for 12 that are hot or have planned steps", () => {
     const rows = (length: number, planned: (at: number) => boolean) =>
       rowsOf(Array.from({ length }, (_, at) => ({ table: "t", peak: 1, hasPlannedStep: planned(at) })));

@@ -117,8 +117,11 @@ describe("unique indexes", function () {
     ]);
     const found = () => (cluster.ok("t", "scan", { filter: { v } }).rows as Fields[]).map(({ key }) => key);
     assert.deepEqual(found(), ["a", "b", "z"]);
+    const logged: string[] = [];
+    cluster.world.options.trace.say = (_nowMs, line) => void logged.push(line);
     cluster.ok("_cluster", "releaseVersion", {});
     until(() => noteOf("indexDuplicates") !== undefined);
+    assert.match(logged.join("\n"), /warn: indexDuplicate /);
     for (const key of "abyz") assert.match(String(noteOf("indexDuplicates")), new RegExp(`"${key}"`));
     assert.deepEqual(found(), ["a", "b", "z"]);
     assert.deepEqual([put("y", { v }), put("b", { v: [v, "more"] })], [undefined, undefined]);

@@ -98,5 +98,6 @@ describe("shard: comparing the source and destination of a move", () => {
     finishScans(n1);
     assert.deepEqual(n1.verified, { lsn: n1.lsn, agree: ["n1", "n2", "n3"], differ: [] });
     assert.deepEqual([n1.incidents, bucketFaults(n1.store), rowsRead()], [[], [], [3, 3, 3]]);
+    assert.ok(n1.logged.includes("digestsWrong"));
   });
 });

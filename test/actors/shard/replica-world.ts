@@ -179,6 +179,8 @@ export class Node implements World {
   private readonly digestAsOf: ReturnType<typeof digestTree>[] = [];
   /** The shard's messages to its node, other than results. */
   readonly reports: string[] = [];
+  /** The events that the shard has logged. */
+  readonly logged: string[] = [];
   private readonly unsynced: number[] = [];
   /** Commits reach the disk at `sync` only. */
   diskIsSlow = false;
@@ -305,6 +307,7 @@ export class Node implements World {
   }
 
   perform(actor: string, effect: Outward): void {
+    if (effect.kind === "log") this.logged.push(effect.event);
     switch (effect.kind) {
       case "append":
         if (actor === "shard") this.trace.push(`append after ${effect.expectedSeq}: ${storyOf(effect.bytes)}`);

@@ -89,6 +89,7 @@ describe("shard: TTL and key ranges", () => {
     n2.pass(1000);
     n2.tail();
     assert.equal(n2.rows, 0, "a negative count is not reported");
+    assert.ok(n2.logged.includes("recordOutOfRange"));
     n1.restart();
     n1.pass(1000);
     n1.assign(2, "n1", []);
@@ -110,5 +111,6 @@ describe("shard: TTL and key ranges", () => {
     assert.equal(n1.rows, 1109, "the recount is in progress");
     n1.pass(100);
     assert.equal(n1.rows, 1102);
+    assert.ok(n1.logged.includes("countsWrong"));
   });
 });

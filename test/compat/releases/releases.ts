@@ -42,6 +42,7 @@ export async function runStep(programs: readonly Program[], step: keyof Program,
 }
 
 /** Runs the `foreshard` command of a built checkout. */
-export async function runCommand(checkout: string, url: string, args: readonly string[], cwd: string): Promise<void> {
-  await run(process.execPath, [join(checkout, "dist/scripts/foreshard.js"), ...args, "--url", url], { cwd });
+export async function runCommand(checkout: string, url: string, args: readonly string[], cwd: string): Promise<string> {
+  const program = join(checkout, "dist/scripts/foreshard.js");
+  return (await run(process.execPath, [program, ...args, "--url", url], { cwd })).stdout;
 }

@@ -54,6 +54,10 @@ const requests: Partial<Record<Name, (size: number) => Request>> = {
   indexFields: (size) => ["_cluster", "createIndex", { table: "empty", name: `i${size}`, fields: names(size) }],
   schemaBytes: (size) => withSchema({ description: x(size) }),
   subschemas: (size) => withSchema({ properties: Object.fromEntries(names(size - 1).map((name) => [name, true])) }),
+  schemaDepth: (size) => {
+    const $defs = Object.fromEntries(times(size - 2, (at) => [at, { $ref: `#/$defs/${at + 1}` }]));
+    return withSchema({ $ref: "#/$defs/0", $defs: { ...$defs, [size - 2]: {} } });
+  },
   patternStates: (size) =>
     withSchema({ properties: { v: { pattern: "a{500}".repeat(size / 500) + "a".repeat(size % 500) } } }),
   quotaKeys: (size) => [
@@ -78,6 +82,25 @@ const totals: Partial<Record<Name, readonly [number, (at: number) => Request]>> 
   ],
   groups: [3, (at) => ["t", "aggregate", { aggregates: count, groupBy: ["key"], filter: { key: { le: at } } }]],
   fragmentsPerTable: [3, (at) => ["_cluster", "createTable", { name: `p${at}`, fragments: at + 1 }]],
+  // One quota remains from the test of `quotaKeys`, and is set again first.
+  quotas: [3, (at) => ["_cluster", "setQuota", { group: at === 0 ? "q" : `q${at}`, perSecond: 10 }]],
+};
+
+/** The limits that need more than a request or a count, by the file that tests their boundary. */
+const others: Readonly<Record<string, readonly Name[]>> = {
+  "project/docs/limits.long": ["watchWaitMs", "scanDefaultLimit", "partitionSchemaBytes", "tables"],
+  "promises/limits.long": [
+    ...([
+      "replyBytes",
+      "groupsBytes",
+      "defaultDeadlineMs",
+      "watchDefaultWaitMs",
+      "routerRequests",
+      "userShare",
+    ] as const),
+    ...(["requestWindowMs", "requestWindow", "requestWindowItems", "requestResultBytes"] as const),
+  ],
+  "promises/commands.long": ["requestBytes", "tenantUserLength"],
 };
 
 describe("the documented limits", function () {
@@ -105,17 +128,21 @@ describe("the documented limits", function () {
   it("have the values of the code", () => {
     for (const [name = "", value] of listed)
       assert.equal(value, Reflect.get(limits, name)?.toLocaleString("en-US"), name);
-    for (const name of Object.keys({ ...requests, ...totals }))
-      assert.ok(
-        listed.some(([one]) => one === name),
-        name,
-      );
+  });
+
+  it("all have a test", () => {
+    const tested = [...Object.keys({ ...requests, ...totals }), ...Object.values(others).flat()];
+    assert.deepEqual(listed.map(([name]) => name).sort(), tested.sort());
+    for (const [file, names] of Object.entries(others))
+      for (const name of names) assert.match(pageText(`test/${file}.test.ts`), RegExp(`it\\("${name}\\b`));
   });
 
   for (const [name, request] of Object.entries(requests) as [Name, (size: number) => Request][])
     it(name, () => {
       assert.equal(refusal(request(limits[name] - (slack[name] ?? 0))), undefined);
-      assert.match(refusal(request(limits[name] + 1))?.code ?? "accepted", /^BAD_|TOO_/);
+      const { code, message } = refusal(request(limits[name] + 1)) ?? assert.fail("accepted");
+      assert.match(code, /^BAD_|TOO_/);
+      assert.match(message, name === "patternStates" ? /too large.*use maxLength/ : RegExp(`\\b${limits[name]}\\b`));
     });
 
   for (const [name, [limit, request]] of Object.entries(totals) as [Name, [number, (at: number) => Request]][])

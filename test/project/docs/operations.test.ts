@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { logTuning } from "../../../actors/leader/tuning.js";
 import { incidentMeanings } from "../../../cluster/monitoring/messages/incidents.js";
 import { type Permissions, permissionsOf } from "../../../cluster/nats-server/roles.js";
@@ -15,18 +16,10 @@ import { incidentSchema } from "../../../src/ledger/incidents.js";
 import type { InnerUser } from "../../../src/names/users.js";
 import { diskShares } from "../../../src/storage/tuning.js";
 import { idle, saturated } from "../../src/health/nodes.js";
-import { codeIn, pageText, root, rowsUnder } from "./pages.js";
+import { generatedConfig } from "./nats-config.js";
+import { codeIn, pageText, root, rowsUnder, sectionOf, tableIn } from "./pages.js";
 
 const MiB = 1024 * 1024;
-const sectionOf = (page: string, heading: string): string =>
-  page.split(`\n## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
-
-/** The cells of the first table, without its head. */
-function tableIn(text: string): string[][] {
-  const lines = /^\|---.*\n((?:\|.*\n)+)/m.exec(text)?.[1]?.trim().split("\n") ?? [];
-  assert.ok(lines.length > 0, "a table to judge");
-  return lines.map((line) => line.slice(2, -2).split(" | "));
-}
 
 /** The code spans that begin the items of lists. */
 function itemsIn(text: string): string[] {
@@ -111,6 +104,30 @@ describe("the page on NATS servers", () => {
             checked++;
           }
     assert.ok(checked >= 16, `only ${checked} permissions were found`);
+  });
+
+  it("lists settings that a generated configuration has", () => {
+    const { jetstream, cluster, max_payload, accounts } = generatedConfig();
+    const needed = tableIn(sectionOf(pageText("docs/operate/nats.md"), "Account")).map(([, value]) => value);
+    assert.deepEqual(needed.slice(0, 4), [
+      `\`${jetstream.sync_interval}\``,
+      `${max_payload / MiB} MiB`,
+      `\`${cluster.ping_interval}\` and ${cluster.ping_max}`,
+      JSON.stringify(accounts).includes('"max_bytes_required":true') ? "on" : "off",
+    ]);
+    assert.equal(cluster.pool_size, 1);
+  });
+
+  it("lists the imports and exports that a generated configuration has for its client", () => {
+    const { EDGE, CORE } = generatedConfig().accounts;
+    const section = sectionOf(pageText("docs/operate/nats.md"), "Client accounts");
+    const renamed = section.replaceAll("SHOP", "EDGE").replaceAll("shop", "client");
+    const [client = [], core = []] = tableIn(renamed).map((cells) => cells.slice(1).flatMap((cell) => codeIn(cell)));
+    const has = (entries: readonly unknown[], entry: unknown) => entries.some((one) => isDeepStrictEqual(one, entry));
+    assert.ok(has(EDGE.exports, { stream: client[0], accounts: ["CORE"] }));
+    assert.ok(has(EDGE.imports, { stream: { account: "CORE", subject: client[1] }, to: client[2] }));
+    assert.ok(client[1]?.startsWith(core[0]?.replace(/>$/, "") ?? assert.fail()));
+    assert.ok(has(CORE.imports, { stream: { account: "EDGE", subject: core[1] }, prefix: core[2] }));
   });
 });
 

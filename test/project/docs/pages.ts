@@ -21,9 +21,21 @@ export function pagePaths(): string[] {
   ];
 }
 
+/** The text under a second-level heading. */
+export function sectionOf(text: string, heading: string): string {
+  return text.split(`\n## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
+}
+
+/** The cells of the first table, without its head. Throws if there is none. */
+export function tableIn(text: string): string[][] {
+  const lines = /^ *\|---.*\n((?: *\|.*\n)+)/m.exec(text)?.[1]?.trim().split("\n") ?? [];
+  if (lines.length === 0) throw new Error("the page or section has no table to check");
+  return lines.map((line) => line.trim().slice(2, -2).split(" | "));
+}
+
 /** Like `rowsIn`, for the section under a second-level heading. */
 export function rowsUnder(text: string, heading: string): string[][] {
-  return rowsIn(text.split(`\n## ${heading}\n`)[1]?.split("\n## ")[0] ?? "");
+  return rowsIn(sectionOf(text, heading));
 }
 
 /** Returns the cells of the table rows that begin with code. Throws if there are none. */

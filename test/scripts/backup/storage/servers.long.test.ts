@@ -8,6 +8,7 @@ import { runWithStandby } from "../../../../scripts/backup/continuous/standby.js
 import { readBackup, writeManifest } from "../../../../scripts/backup/manifest.js";
 import { checkRestore } from "../../../../scripts/backup/restore.js";
 import { checkClusterFiles } from "../../../../scripts/backup/restore-cluster.js";
+import { disconnect, request } from "../../../../scripts/backup/storage/s3-client.js";
 import { getObject } from "../../../../scripts/backup/storage/s3-objects.js";
 import { takeBackup } from "../../../../scripts/backup/take.js";
 import { type Site, simulate } from "../simulated.js";
@@ -73,6 +74,24 @@ for (const [kind, backUp] of Object.entries(kinds))
         bucket.objects.set("shop/photos/1.jpg", { body: Buffer.from("x"), tag: "1", metadata: undefined });
         bucket.deliver = async ({ method }, execute) => (/GET|LIST/.test(method) ? execute() : assert.fail(method));
         await assert.rejects(backUp(site, "s3://backups/shop"), /empty.*: choose a new folder/);
+      }));
+
+    it("is retried while it is unreachable, unless it has never answered", () =>
+      withBucket(async (site, bucket) => {
+        const refuse = (forMs: number): void => {
+          const endMs = performance.now() + forMs;
+          const refused = Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
+          bucket.deliver = async (_, execute) => (performance.now() < endMs ? Promise.reject(refused) : execute());
+        };
+        // The bucket's own connection has been answered already.
+        disconnect();
+        await assert.rejects(request("", () => Promise.reject(new Error("connect only"))));
+        refuse(20_000);
+        await assert.rejects(backUp(site, "s3://backups/shop"), /refused/);
+        refuse(0);
+        await backUp(site, "s3://backups/first");
+        refuse(20_000);
+        await backUp(site, "s3://backups/shop");
       }));
 
     it("may throttle for less than two minutes", () =>
