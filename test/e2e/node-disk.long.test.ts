@@ -106,7 +106,7 @@ describe("a node's full disk", () => {
     }
     for (let n = 0; n < 10; n++) assert.deepEqual((await rows.get(`r${n}`))?.doc, doc);
     assert.equal(await rows.get("rejected"), null);
-    assert.match(await readFile(join(dataDir, "nodes/n1/host.log"), "utf8"), /diskRecovered/);
+    assert.match(await readFile(join(dataDir, "nodes/n1/host.log"), "utf8"), /"diskFull".*"diskRecovered"/s);
   });
 
   it("/healthz fails once a host is no longer restarted", async () => {

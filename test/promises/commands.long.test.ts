@@ -76,6 +76,19 @@ describe("the manual on a real cluster", function () {
     assert.doesNotMatch(audit, /in a (document|patch)/);
   });
 
+  it("audits no delete of a single row, and no request that NATS has denied", async () => {
+    const { admin, cluster } = guarded.client;
+    await admin.createTable({ name: "plain", fragments: 1 });
+    const reader = await connect(await admin.addUser({ user: "ann", role: "reader" }));
+    guarded.last(() => reader.close());
+    await guarded.client.table("plain").put("a", {});
+    await guarded.json("foreshard.query.plain.delete", { key: "a" });
+    await assert.rejects(reader.admin.dropTable("plain"), { code: "FORBIDDEN" });
+    await guarded.client.table("plain").deleteRange({});
+    const entries = (await cluster.audit()).entries.filter((entry) => JSON.stringify(entry).includes('"plain"'));
+    assert.deepEqual(new Set(entries.map(({ op }) => op)), new Set(["createTable", "deleteRange"]));
+  });
+
   it("keeps the last million entries of the audit log, which cannot be removed", async () => {
     const manager = await (await guarded.insider()).jetstreamManager({ checkAPI: false });
     const { max_msgs, discard, deny_delete, deny_purge } = (await manager.streams.info(streams.audit)).config;

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import { FaultError } from "../../../cluster/client/index.js";
 import { readOrigins } from "../../../scripts/cli/origins-file.js";
 import { readTrace } from "../../../scripts/cli/trace-file.js";
@@ -15,7 +16,7 @@ describe("trace files", () => {
   });
   after(() => rm(folder, { recursive: true }));
 
-  async function file(text: string): Promise<string> {
+  async function file(text: string | Uint8Array): Promise<string> {
     const path = join(folder, "trace.csv");
     await writeFile(path, text);
     return path;
@@ -46,6 +47,11 @@ describe("trace files", () => {
     const { samples } =
       (await readTrace(await file(`timestamp_iso,series,value\n${rows.join("")}`))).get("a") ?? assert.fail();
     assert.deepEqual([...samples.values], [...values, ...spelt.map(() => 23_811)]);
+  });
+
+  it("may be gzipped", async () => {
+    const trace = await readTrace(await file(gzipSync("time,a\n1780000000,7\n1780000060,5\n")));
+    assert.deepEqual([...(trace.get("a")?.samples.values ?? [])], [7, 5]);
   });
 
   it("are rejected with the line number and the expected format", async () => {
