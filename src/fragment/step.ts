@@ -3,10 +3,10 @@
 import type { Bytes } from "../kernel/bytes.js";
 import { type Fault, fault, ok, type Result } from "../kernel/fault.js";
 import { applyFieldChanges } from "../query/apply-change.js";
-import { type Budget, costlyRequest } from "../query/budget.js";
+import { Budget, costlyRequest } from "../query/budget.js";
 import { checkDocument, decodeDocument, encodeDocument } from "../query/document.js";
 import { decodingSteps, fieldsOf } from "../query/extract.js";
-import { matches } from "../query/filter.js";
+import { matchesWithin } from "../query/filter.js";
 import { mergePatch } from "../query/patch.js";
 import { pathText, valueAt } from "../query/path.js";
 import type { Document, Filter, WriteStep } from "../query/query.js";
@@ -141,7 +141,9 @@ function conditionFault(step: WriteStep, row: Row | undefined, budget?: Budget):
   if (step.condition === undefined) return undefined;
   if (row !== undefined) budget?.charge(decodingSteps(row.document));
   const document = row === undefined ? {} : decodeDocument(row.document);
-  return matches(step.condition, document, budget) ? undefined : conditionFailed(step.condition, document, version);
+  const isMatch = matchesWithin(step.condition, document, budget ?? new Budget());
+  if (isMatch === undefined) return costlyRequest;
+  return isMatch ? undefined : conditionFailed(step.condition, document, version);
 }
 
 /** Reports a failed condition with the current values of its fields. */

@@ -2,11 +2,11 @@
 
 import { limits } from "../config/limits.js";
 import { fail, ok, type Result } from "../kernel/fault.js";
-import { Budget, stepsOver } from "./budget.js";
+import { Budget, costlyRequest, stepsOver } from "./budget.js";
 import { addDecimal } from "./decimal.js";
-import { matches } from "./filter.js";
+import { matchesWithin } from "./filter.js";
 import { listOnPath, pathText, valueAt } from "./path.js";
-import type { Document, FieldChange, FieldPath, Operation, Value } from "./query.js";
+import type { Document, FieldChange, FieldPath, Filter, Operation, Value } from "./query.js";
 import { compareValues, isFields, keyText, typeOfValue } from "./value.js";
 
 const stepsPerOperator = 20;
@@ -103,8 +103,18 @@ function applyOperator(
       if (held === undefined) return ok(undefined);
       if (!Array.isArray(held)) return wrongType(field, held, "array");
       if (operation.op === "each") return changeEach(held, operation, field, run);
-      return ok(held.filter((element) => !matches(operation.where, element, run.budget)));
+      return removeWhere(held, operation.where, run.budget);
   }
+}
+
+function removeWhere(list: readonly Value[], where: Filter, budget: Budget): Result<Value> {
+  const kept: Value[] = [];
+  for (const element of list) {
+    const isChosen = matchesWithin(where, element, budget);
+    if (isChosen === undefined) return { ok: false, fault: costlyRequest };
+    if (!isChosen) kept.push(element);
+  }
+  return ok(kept);
 }
 
 function changeEach(
@@ -119,7 +129,8 @@ function changeEach(
   );
   const after: Value[] = [];
   for (const [index, element] of list.entries()) {
-    const isChosen = where === undefined || matches(where, element, run.budget);
+    const isChosen = where === undefined || matchesWithin(where, element, run.budget);
+    if (isChosen === undefined) return { ok: false, fault: costlyRequest };
     if (isChosen) run.repeatsLeft -= cost;
     if (run.repeatsLeft < 0) return tooManyRepeats(field);
     const changed = isChosen ? applyAll(element, changes, [...field, String(index)], run) : ok(element);

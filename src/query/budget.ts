@@ -1,13 +1,14 @@
 // Counts the work of filters, changes, aggregates, indexes and schemas, each of which can multiply two limits.
 // Work is counted in steps of about 0.1 µs rather than in time, so it is the same on every machine.
-// - The work on one row is never interrupted. The algorithms keep it small.
+// - The work on one row never yields. The algorithms keep it small.
 // - A loop over rows or requests ends its turn of the event loop when `shouldYield`.
-// - An atomic request cannot yield, so it fails when it `isExhausted` with rows left.
+// - An atomic request cannot yield, so it fails when it `isExhausted` with rows or conditions left.
 
 import { type Fault, fault } from "../kernel/fault.js";
 import type { Value } from "./query.js";
 
-export const maxSteps = { turn: 200_000, request: 4_500_000 } as const;
+/** `chunk` limits the indexing of the rows in one message of a copy or move. */
+export const maxSteps = { turn: 200_000, chunk: 400_000, request: 4_500_000 } as const;
 
 export const costlyRequest: Fault = fault(
   "TOO_LARGE",

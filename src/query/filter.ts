@@ -16,7 +16,7 @@ import { elementPathText, exactPathText, parseElementPath, parsePath, pathText }
 import type { FieldPath, Filter, Value } from "./query.js";
 import { cleanValue, isFields } from "./value.js";
 
-export { matches } from "./match.js";
+export { matches, matchesWithin } from "./match.js";
 
 export interface FilterOptions {
   /** Accepts an empty `$and`, which matches everything. In a write, it is more likely a mistake. */

@@ -18,6 +18,37 @@ export const costlyFilters: Readonly<Record<string, readonly [Document, Fields]>
   "combining marks": [{ v: marks }, anyOf(250, (at) => ({ v: { ieq: `ж${at}` } }))],
   "short parts": [{ v: letters }, anyOf(250, (at) => ({ v: { contains: `a${at}` } }))],
   "a long part": [{ v: letters }, { v: { contains: `${"a".repeat(60_000)}b${"a".repeat(60_000)}` } }],
+  "longer parts": [{ v: letters }, anyOf(250, (at) => ({ v: { contains: `${"a".repeat(4 * at)}b` } }))],
+  "parts in many strings": [
+    { v: times(3900, () => "a".repeat(64)) },
+    { v: { some: anyOf(250, (at) => ({ icontains: `aa${at}` })) } },
+  ],
+  "long beginnings": [
+    { v: times(250, () => "ж".repeat(500)) },
+    { v: { some: anyOf(250, (at) => ({ lt: `${"ж".repeat(499)}${at}` })) } },
+  ],
+  "long ASCII beginnings": [
+    { v: times(250, () => "a".repeat(1000)) },
+    { v: { some: anyOf(250, (at) => ({ lt: `${"a".repeat(999)}${at}` })) } },
+  ],
+  "long bytes": [
+    { v: times(250, () => new Uint8Array(1000).fill(1)) },
+    { v: { some: anyOf(250, () => ({ lt: new Uint8Array(1000).fill(1) })) } },
+  ],
+  "many dates": [
+    { v: numbers.map((at) => new Date(at)) },
+    { v: { some: anyOf(250, (at) => ({ lt: new Date(-at) })) } },
+  ],
+  "many texts": [
+    { v: numbers.map((at) => `abcdefghi${at}`) },
+    { v: { some: anyOf(250, () => ({ lt: "abcdefghi" })) } },
+  ],
+  "many prefixes": [
+    { v: numbers.map((at) => `Жbcdefg${at}`) },
+    { v: { some: anyOf(250, (at) => ({ iprefix: `жbcdefgh${at}` })) } },
+  ],
+  "many lists": [{ v: numbers.map(() => []) }, { v: { some: anyOf(250, (at) => ({ icontains: `${at}` })) } }],
+  "missing fields": [{ v: numbers.map(() => ({})) }, { v: { some: anyOf(250, (at) => ({ [`f${at}`]: 1 })) } }],
   "many strings": [{ v: numbers.map((at) => `Ж${at}`) }, anyOf(250, (at) => ({ v: { icontains: `я${at}` } }))],
   "many elements": [{ v: numbers }, { v: { some: anyOf(250, (at) => ({ lt: -at })) } }],
   "many objects": [{ v: numbers.map(() => ({})) }, { v: { some: anyOf(250, () => ({ lt: {} })) } }],

@@ -1,15 +1,16 @@
 // The work of filters and changes is counted, and the quicker algorithms agree with the plain ones.
 
 import assert from "node:assert/strict";
+import { executeStep } from "../../../src/fragment/step.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import { applyFieldChanges } from "../../../src/query/apply-change.js";
-import { Budget, maxSteps } from "../../../src/query/budget.js";
+import { Budget, costlyRequest, maxSteps } from "../../../src/query/budget.js";
 import { decodeChange } from "../../../src/query/change.js";
+import { encodeDocument } from "../../../src/query/document.js";
 import { decodeFilter, matches } from "../../../src/query/filter.js";
-import type { Document } from "../../../src/query/query.js";
-import { TextSearch } from "../../../src/query/substring.js";
+import type { Document, WriteStep } from "../../../src/query/query.js";
 import { must } from "../../results.js";
-import { times } from "./costly.js";
+import { costlyFilters, times } from "./costly.js";
 
 function stepsOf(filter: object, row: Document): number {
   const budget = new Budget();
@@ -65,19 +66,55 @@ describe("the work on one row", () => {
     }
   });
 
+  it("passes over a text once for all the parts that it is searched for", () => {
+    const v = "a".repeat(250_000);
+    for (const partOf of [(at: number) => `a${at}`, (at: number) => `${"a".repeat(300)}${at}`])
+      assert.ok(stepsOf({ $or: times(250, (at) => ({ v: { contains: partOf(at) } })) }, { v }) < 2 * maxSteps.turn);
+  });
+
+  it("counts a comparison by the shorter of its values", () => {
+    const long = "a".repeat(32_000);
+    for (const wrap of [(text: string) => text, (text: string) => [text]]) {
+      const steps = (found: string): number => stepsOf({ v: { gt: wrap(long) } }, { v: wrap(found) });
+      assert.deepEqual([steps(long) >= 1000, steps("a") < 10], [true, true]);
+    }
+  });
+
   it("finds text like includes, with parts of any length", () => {
     const random = seededRandom(1);
     const word = (length: number): string =>
-      random.hex(length).slice(0, length).replace(/[0-b]/g, "a").replace(/[c-f]/g, "ж");
+      random.hex(length).slice(0, length).replace(/[0-a]/g, "a").replace(/[b-d]/g, "ж").replace(/[ef]/g, "x");
     const budget = new Budget();
     budget.charge(maxSteps.turn);
-    const search = new TextSearch(budget);
-    const verdicts = times(600, (at) => {
-      const text = word(at % 2 === 0 ? 70 : 400);
-      const part = at % 2 === 0 ? word(2 + (at % 5)) : text.slice(at % 100, 360) + word(1);
-      assert.equal(search.includes(text, part), text.includes(part), `${part} in ${text}`);
-      return text.includes(part);
+    const verdicts = times(200, (round) => {
+      const v = word(round % 2 === 0 ? 70 : 400);
+      const parts = times(20, (at) => (at % 2 === 0 ? word((at + round) % 9) : v.slice(at, 20 * at) + word(1)));
+      const found = parts.map((part) => v.includes(part));
+      const all = parts.map((part, at) =>
+        found[at] ? { v: { contains: part } } : { $not: { v: { contains: part } } },
+      );
+      assert.ok(matches(must(decodeFilter({ $and: all })), { v }, budget), `${parts} in ${v}`);
+      return found;
     });
-    assert.deepEqual(new Set(verdicts), new Set([true, false]));
+    assert.deepEqual(new Set(verdicts.flat()), new Set([true, false]));
+  });
+
+  it("ends within a row when the conditions of a write have used up its budget", () => {
+    const [row, filter] = costlyFilters["many objects"] ?? assert.fail();
+    const where = Object(filter.v);
+    const stored = { version: 1, document: must(encodeDocument({ v: [row.v] })) };
+    const step = { position: new Uint8Array(0), document: new Uint8Array(0) };
+    const nested = must(decodeChange({ v: { each: { $: { removeWhere: where.some } }, where: { $not: where } } }));
+    const condition = must(decodeFilter({ $not: { v: { some: where } } }));
+    const requests: readonly (readonly WriteStep[])[] = [
+      [{ ...step, act: "change", change: nested }],
+      times(2, () => ({ ...step, act: "check", condition })),
+    ];
+    for (const steps of requests) {
+      const budget = new Budget();
+      const results = steps.map((one) => executeStep(one, stored, { timeMs: 0, ttlMs: Infinity, budget }));
+      assert.deepEqual(results.at(-1), { ok: false, fault: costlyRequest });
+      assert.ok(budget.steps < 1.01 * maxSteps.request, `${budget.steps} steps`);
+    }
   });
 });
