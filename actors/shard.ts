@@ -262,8 +262,15 @@ function onExec(state: ShardState, message: Extract<ShardMessage, { kind: "exec"
     const slot: Slot = { job, part, index: places[at] ?? at };
     for (const effect of take(state, op, slot, { deadlineAtMs, seenMs }, context)) effects.push(effect);
   }
-  for (const effect of pump(state, context)) effects.push(effect);
+  // After a costly scan, the writes get their own step.
+  if (state.writes.length > 0 && ops.some((op) => isPausedScan(state, op, context)))
+    effects.push({ kind: "tell", to: state.config.self, message: { kind: "pump" } });
+  else for (const effect of pump(state, context)) effects.push(effect);
   return effects;
+}
+
+function isPausedScan({ wiring, config }: ShardState, { op }: Op, { nowMs }: Context): boolean {
+  return (op === "scan" || op === "aggregate") && wiring.shared.pacers.scans.pauseMs(config.table.name, nowMs) > 0;
 }
 
 function take(

@@ -7,6 +7,7 @@ import { Reservations } from "../../src/fragment/reservations.js";
 import type { Bytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import type { Effects, LogRecord, Ticket } from "../../src/kernel/effect.js";
+import type { Fault } from "../../src/kernel/fault.js";
 import type { FragmentId, NodeId } from "../../src/names/subjects.js";
 import type { Verified } from "../../src/protocol/fields.js";
 import type { Position } from "../../src/table/table.js";
@@ -58,6 +59,16 @@ export interface Appends {
   readonly throttle: WriteThrottle;
   /** Outstanding requests for the followers' positions. */
   readonly polls: Map<Ticket, NodeId>;
+  /** By request id, oldest first. */
+  readonly rejections: Map<string, CostlyRejection>;
+}
+
+/** See `costly-rejections.ts`. */
+interface CostlyRejection {
+  readonly fault: Fault;
+  /** Compared by identity. It includes the table's schema and indexes. */
+  readonly assignment: object;
+  readonly inputs: bigint;
 }
 
 export interface Reads {
@@ -259,6 +270,7 @@ export function createComponents(bounds: CopyBounds): Components {
       isConfirmationAwaited: false,
       throttle: new WriteThrottle(),
       polls: new Map(),
+      rejections: new Map(),
     },
     reads: { queue: [], scans: new Map() },
     loading: { loads: new Map(), deliveries: new SizedQueue() },

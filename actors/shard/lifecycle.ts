@@ -75,6 +75,7 @@ const componentRules: { readonly [Name in Composite]: Record<keyof Components[Na
     isConfirmationAwaited: keep,
     // A split or merge does not reduce the followers' backlog, so throttling continues.
     throttle: whileServing,
+    rejections: whileServing,
     polls: whileServing,
   },
   // The range and role are checked again when a read resumes, and before each batch of a scan.

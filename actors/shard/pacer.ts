@@ -44,8 +44,8 @@ export class Pacer {
 }
 
 /** The kinds of work pause separately, so a costly search does not delay the writes to its table. */
-export type Pacers = Readonly<Record<"scans" | "writes" | "plans" | "watches", Pacer>>;
+export type Pacers = Readonly<Record<"scans" | "writes" | "watches" | "builds", Pacer>>;
 
 export function createPacers(): Pacers {
-  return { scans: new Pacer(), writes: new Pacer(), plans: new Pacer(), watches: new Pacer() };
+  return { scans: new Pacer(), writes: new Pacer(), watches: new Pacer(), builds: new Pacer() };
 }

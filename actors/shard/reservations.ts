@@ -4,8 +4,8 @@
 // - It is confirmed under the conditions of a strong read.
 
 import { readRow, rowKey } from "../../src/fragment/layout.js";
-import { contains, covers } from "../../src/fragment/range.js";
-import type { ReservationCheck } from "../../src/fragment/reservations.js";
+import { contains, countLeading, covers } from "../../src/fragment/range.js";
+import { extentOf, type ReservationCheck } from "../../src/fragment/reservations.js";
 import type { RowLocks } from "../../src/fragment/row-locks.js";
 import { executeStep } from "../../src/fragment/step.js";
 import { byteText, sameBytes } from "../../src/kernel/bytes.js";
@@ -17,9 +17,8 @@ import { Budget } from "../../src/query/budget.js";
 import type { OpResult } from "../../src/query/exec.js";
 import { ageOf, encodePhase, type Phase, type TransactionId } from "../../src/query/phase.js";
 import type { WriteStep } from "../../src/query/query.js";
-import { maxHoldMs, maxReservedRanges } from "../../src/query/reservation-phase.js";
+import { type FilteredRange, maxHoldMs, maxReservedRanges } from "../../src/query/reservation-phase.js";
 import { checkPosition } from "../../src/table/key.js";
-import type { PositionRange } from "../../src/table/table.js";
 import { answer, notPrimary, refuseAll, wrongFragment } from "./answer.js";
 import type { Slot } from "./jobs.js";
 import { afterLoad } from "./loading.js";
@@ -32,6 +31,7 @@ type PhaseOf<Kind> = Extract<Phase, { kind: Kind }>;
 
 /** Every write is compared with every reserved range of its fragment. */
 const maxRangesPerFragment = 4 * maxReservedRanges;
+const stepsPerLock = 3;
 const { pickedForMs } = shardTuning.locks;
 
 const done: OpResult = { op: "write", versions: [] };
@@ -56,15 +56,18 @@ export function reserve(
   requestId: string,
   { id, ranges, holdMs, isExclusive }: PhaseOf<"reserve">,
   updatedLocks: RowLocks,
+  budget: Budget,
 ): OpResult | "held" {
   const { locks, replica, mode, stepAtMs: nowMs } = state;
   const { reservations } = locks;
   if (mode.kind !== "serving") return { op: "fault", fault: notPrimary(state) };
+  budget.charge(ranges.length);
   if (!ranges.every((range) => covers(replica.range, range))) return { op: "fault", fault: wrongFragment(state) };
   let reservation = reservations.get(requestId);
   if (reservation !== undefined && nowMs >= reservation.untilMs) return { op: "fault", fault: ended };
   const request = { id, ranges, isExclusive };
-  if (reservation === undefined && reservations.mustWait(request, nowMs)) return "held";
+  if (reservation === undefined && reservations.mustWait(request, nowMs, budget)) return "held";
+  budget.charge(stepsPerLock * locks.rows.size);
   const writers = writersIn(new Map([...locks.rows, ...updatedLocks]), ranges);
   if (reservation === undefined) {
     if (reservations.rangeCount + ranges.length > maxRangesPerFragment) return { op: "fault", fault: tooMany };
@@ -80,13 +83,15 @@ export function reserve(
   return { op: "write", versions: [mode.epoch, reservation.serial] };
 }
 
-function writersIn(locks: RowLocks, ranges: readonly PositionRange[]): ReadonlySet<TransactionId> {
+function writersIn(locks: RowLocks, ranges: readonly FilteredRange[]): ReadonlySet<TransactionId> {
   const writers = new Set<TransactionId>();
   if (locks.size === 0) return writers;
-  const bounds = ranges.map(({ from, to }) => ({ from: byteText(from), to: to && byteText(to) }));
-  for (const [row, holders] of locks)
-    if (bounds.some(({ from, to }) => from <= row && (to === undefined || row < to)))
-      for (const { id, writes } of holders) if (writes) writers.add(id);
+  const bounds = extentOf(ranges).all.map(({ from, to }) => ({ from: byteText(from), to: to && byteText(to) }));
+  for (const [row, holders] of locks) {
+    const around = bounds[countLeading(bounds, ({ from }) => from <= row) - 1];
+    if (around === undefined || (around.to !== undefined && row >= around.to)) continue;
+    for (const { id, writes } of holders) if (writes) writers.add(id);
+  }
   return writers;
 }
 
@@ -149,12 +154,12 @@ function pick(state: ShardState, id: TransactionId, steps: readonly WriteStep[])
     if (untilMs > nowMs) break;
     locks.picked.delete(row);
   }
-  const { plans } = state.wiring.shared.pacers;
+  const pacer = state.wiring.shared.pacers.writes;
   const { name } = state.config.table;
   const budget = new Budget();
-  const isPaused = plans.pauseMs(name, nowMs) > 0;
+  const isPaused = pacer.pauseMs(name, nowMs) > 0;
   const index = steps.findIndex((step) => isFree(state, id, step, isPaused || budget.shouldYield ? undefined : budget));
-  plans.charge(name, budget.steps, nowMs);
+  pacer.charge(name, budget.steps, nowMs);
   const step = steps[index];
   if (step === undefined) return done;
   locks.picked.set(byteText(step.position), { id, untilMs: nowMs + pickedForMs });

@@ -27,6 +27,8 @@ export const shardTuning = {
   writes: {
     queuedBytesLimit: 32 * 1024 * 1024,
     leasePollMs: 50,
+    /** How many rejections of costly writes are remembered. A fragment evaluates fewer within the default deadline. */
+    costlyRejections: 256,
     /** Shared records cannot be found once their anchor is trimmed, so they must not be much newer than it. */
     anchorTtlMs: 10_000,
   },

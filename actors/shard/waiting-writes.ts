@@ -9,6 +9,7 @@ import type { Budget } from "../../src/query/budget.js";
 import { ignoreNullClaims } from "../../src/query/claims.js";
 import type { OpResult } from "../../src/query/exec.js";
 import { withSharedClaims } from "../../src/query/shared-claims.js";
+import { earlierRejection, rememberRejection } from "./costly-rejections.js";
 import type { WriteJob } from "./jobs.js";
 import { lacksAny } from "./pull.js";
 import { reservationCheck, reserve } from "./reservations.js";
@@ -23,7 +24,7 @@ export function addTo(
   const { op } = job;
   const { phase } = op;
   if (phase === undefined) return batch.isBlocked(op) ? "held" : addWrite(state, batch, job, budget);
-  if (phase.kind === "reserve") return reserve(state, op.requestId, phase, batch.updatedLocks);
+  if (phase.kind === "reserve") return reserve(state, op.requestId, phase, batch.updatedLocks, budget);
   const ignoresNulls = phase.kind === "prepare" && supports(state.assignment, "nullsNotUnique");
   const steps = ignoresNulls ? ignoreNullClaims(state.config.table, op.steps) : op.steps;
   return batch.addPhase(
@@ -34,12 +35,17 @@ export function addTo(
 }
 
 /** The writes of one message share its reply. One whose documents would not fit is sent back without being applied. */
-function addWrite(state: ShardState, batch: Batch, { op, slot }: WriteJob, budget: Budget): OpResult | "full" | "held" {
+function addWrite(state: ShardState, batch: Batch, job: WriteJob, budget: Budget): OpResult | "full" | "held" {
+  const { op, slot } = job;
   const { replyRoom } = state.wiring.shared;
   const roomBytes = op.returnDoc && replyRoom.get(slot.job);
   if (roomBytes === 0) return replyFull;
+  const earlier = earlierRejection(state, batch, job);
+  if (earlier !== undefined) return { op: "fault", fault: earlier };
   const result = batch.add(op, reservationCheck(state, undefined, budget), roomBytes);
-  if (roomBytes === undefined || typeof result === "string") return result;
+  if (typeof result === "string") return result;
+  if (result.op === "fault" && budget.shouldYield) rememberRejection(state, batch, job, result.fault);
+  if (roomBytes === undefined) return result;
   if (result.op === "write") replyRoom.set(slot.job, roomBytes - returnedBytes(result.documents));
   else if (result === replyFull) replyRoom.set(slot.job, 0);
   return result;

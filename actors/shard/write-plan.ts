@@ -40,9 +40,9 @@ function rememberedIds({ requestId, phase }: Write): readonly string[] {
 
 /** The rows that the write would produce if no other came first. Costly ones are left out, and read when needed. */
 function likelyChanges(state: ShardState, { steps }: Write): readonly RowChange[] {
-  const { plans } = state.wiring.shared.pacers;
+  const pacer = state.wiring.shared.pacers.writes;
   const { name } = state.config.table;
-  if (plans.pauseMs(name, state.stepAtMs) > 0) return [];
+  if (pacer.pauseMs(name, state.stepAtMs) > 0) return [];
   const budget = new Budget();
   const time = countingTime(state, state.stepAtMs, budget);
   const rows = new Map<string, Stored & RowChange>();
@@ -55,6 +55,6 @@ function likelyChanges(state: ShardState, { steps }: Write): readonly RowChange[
     if (after.ok && step.act !== "check")
       rows.set(byteText(position), { position, version: before.version, document: after.value });
   }
-  plans.charge(name, budget.steps, state.stepAtMs);
+  pacer.charge(name, budget.steps, state.stepAtMs);
   return [...rows.values()];
 }

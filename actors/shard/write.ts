@@ -219,7 +219,10 @@ function buildRecord(state: ShardState, epoch: number, context: Context): Effect
     jobs.push(job);
   }
   state.writes.take(taken);
-  state.writes.prepend(waiting.jobs);
+  // Reservations wait for long. If they stayed first, they could use up every turn.
+  const isLast = ({ op }: WriteJob): boolean => budget.shouldYield && op.phase?.kind === "reserve";
+  state.writes.prepend(waiting.jobs.filter((job) => !isLast(job)));
+  for (const job of waiting.jobs) if (isLast(job)) state.writes.push(job);
   budget.beginRequest();
   batch.deleteExpired(withoutClaims(state, takeExpired(state, context.nowMs)));
   if (budget.shouldYield)

@@ -69,10 +69,15 @@ export function overlapsAny(sorted: readonly PositionRange[], range: PositionRan
 
 /** The number of ranges that start at or before `position`. */
 function countUpTo(sorted: readonly PositionRange[], position: Position): number {
+  return countLeading(sorted, ({ from }) => compareBytes(from, position) <= 0);
+}
+
+/** Binary search: the number of elements that pass `test`, all of which must precede the others. */
+export function countLeading<T>(sorted: readonly T[], test: (element: T) => boolean): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (compareBytes((sorted[middle] as PositionRange).from, position) <= 0) low = middle + 1;
+    if (test(sorted[middle] as T)) low = middle + 1;
     else high = middle;
   }
   return low;

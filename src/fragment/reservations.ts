@@ -4,17 +4,17 @@
 // - A new reservation waits only for older ones, which prevents deadlock (wound-wait).
 // - A reservation that has blocked a write is followed by a gap, so that successive ones cannot starve writers.
 
-import { sameBytes } from "../kernel/bytes.js";
+import { byteText, compareBytes } from "../kernel/bytes.js";
 import { pack } from "../kernel/msgpack.js";
 import { Budget } from "../query/budget.js";
 import { FieldExtract, fieldsOf } from "../query/extract.js";
-import { encodeFilter, matches } from "../query/filter.js";
+import { encodeFilter, matchesWithin } from "../query/filter.js";
 import { ageOf, type TransactionId } from "../query/phase.js";
 import type { FilteredRange } from "../query/reservation-phase.js";
 import { tenantTest } from "../query/tenant-filter.js";
-import type { Position } from "../table/table.js";
+import type { Position, PositionRange } from "../table/table.js";
 import type { TenantTable } from "../table/tenant.js";
-import { contains, intersect } from "./range.js";
+import { coalesce, contains, countLeading, overlapsAny } from "./range.js";
 import type { Replacement } from "./row-growth.js";
 
 /** A blocked write is retried at most 150 ms after it has timed out. */
@@ -22,7 +22,7 @@ const maxGapMs = 200;
 /** How long exclusive requests are treated as shared after an exclusive owner has written nothing. */
 const sharedMs = maxGapMs + 50;
 
-/** Returns the first of these rows that another transaction has reserved. */
+/** Returns one of these rows that another transaction has reserved. */
 export type ReservationCheck = (updates: readonly Replacement[]) => Position | undefined;
 
 export interface ReservationRequest {
@@ -77,21 +77,22 @@ export class Reservations {
     return own.length === 0 ? undefined : Math.min(...own.map(({ sinceMs }) => sinceMs));
   }
 
-  mustWait(request: ReservationRequest, nowMs: number): boolean {
+  mustWait(request: ReservationRequest, nowMs: number, budget?: Budget): boolean {
+    for (const { ranges } of this.all.values()) budget?.charge(stepsOfSearch(ranges));
     if (this.turnOf(request, nowMs) !== undefined) return false;
     const age = ageOf(request.id);
     const { unused } = this;
-    const isShared = unused !== undefined && nowMs < unused.untilMs + sharedMs && meet(unused, request, mayShareRows);
+    const isShared = unused !== undefined && nowMs < unused.untilMs + sharedMs && mayShareRows(unused, request);
     for (const other of this.all.values()) {
       const isEnded = nowMs >= other.untilMs;
       if (isEnded ? nowMs >= gapEndOf(other) : ageOf(other.id) > age) continue;
       if (other.hasBlocked && meet(other, request)) return true;
-      if (!isShared && (other.isExclusive || request.isExclusive) && meet(other, request, mayShareRows)) return true;
+      if (!isShared && (other.isExclusive || request.isExclusive) && mayShareRows(other, request)) return true;
     }
     return false;
   }
 
-  /** The first row that `writer` (undefined for a plain write) may not write now. */
+  /** A row that `writer` (undefined for a plain write) may not write now. */
   blockedRow(
     table: TenantTable,
     updates: readonly Replacement[],
@@ -101,9 +102,10 @@ export class Reservations {
   ): Position | undefined {
     const age = writer === undefined ? undefined : ageOf(writer);
     const passed: Reservation[] = [];
+    const sorted = updates.toSorted((a, b) => compareBytes(a.change.position, b.change.position));
     for (const other of this.all.values()) {
       if (nowMs >= other.untilMs) continue;
-      const hit = updates.find((update) => other.ranges.some((range) => affects(table, update, range, budget)));
+      const hit = findAffected(table, sorted, other.ranges, budget);
       if (hit === undefined) continue;
       if (age === undefined || age > ageOf(other.id)) {
         other.hasBlocked = true;
@@ -151,35 +153,86 @@ export class Reservations {
 }
 
 const stepsPerField = 10;
+const stepsPerRow = 3;
 
 function gapEndOf({ sinceMs, untilMs, hasBlocked }: Reservation): number {
   return hasBlocked ? untilMs + Math.min(maxGapMs, Math.max(1, untilMs - sinceMs)) : untilMs;
 }
 
-function meet(
-  a: ReservationRequest,
-  b: ReservationRequest,
-  test: (a: FilteredRange, b: FilteredRange) => boolean = () => true,
-): boolean {
-  return a.ranges.some((one) => b.ranges.some((other) => intersect(one, other) !== undefined && test(one, other)));
+/** The work of finding a range among others or among rows. */
+function stepsOfSearch(ranges: readonly PositionRange[]): number {
+  return ranges.reduce((sum, { from }) => sum + 4 + (from.length >> 3), 0);
+}
+
+/** The ranges of a request, sorted and disjoint, so that they can be searched. */
+interface Extent {
+  readonly all: readonly PositionRange[];
+  /** By the text of the filter, which is empty if there is none. */
+  readonly byFilter: ReadonlyMap<string, readonly PositionRange[]>;
+}
+
+const extents = new WeakMap<readonly FilteredRange[], Extent>();
+
+export function extentOf(ranges: readonly FilteredRange[]): Extent {
+  const known = extents.get(ranges);
+  if (known !== undefined) return known;
+  const filled = ranges.filter((range) => contains(range, range.from));
+  const byFilter = new Map<string, PositionRange[]>();
+  for (const range of filled) {
+    const name = range.filter === undefined ? "" : byteText(pack(encodeFilter(range.filter)));
+    byFilter.set(name, [...(byFilter.get(name) ?? []), range]);
+  }
+  const extent = { all: coalesce(filled), byFilter: new Map([...byFilter].map(([name, of]) => [name, coalesce(of)])) };
+  extents.set(ranges, extent);
+  return extent;
+}
+
+function overlap(held: readonly PositionRange[] = [], asked: readonly PositionRange[] = []): boolean {
+  return asked.length > 0 && held.some((range) => overlapsAny(asked, range));
+}
+
+function meet(held: ReservationRequest, asked: ReservationRequest): boolean {
+  return overlap(extentOf(held.ranges).all, extentOf(asked.ranges).all);
 }
 
 /** Different filters are assumed to select different rows. If they do not, the younger owner has to retry. */
-function mayShareRows({ filter: a }: FilteredRange, { filter: b }: FilteredRange): boolean {
-  return a === undefined || b === undefined || sameBytes(pack(encodeFilter(a)), pack(encodeFilter(b)));
+function mayShareRows(held: ReservationRequest, asked: ReservationRequest): boolean {
+  const { all, byFilter } = extentOf(asked.ranges);
+  return [...extentOf(held.ranges).byFilter].some(([name, ranges]) =>
+    name === "" ? overlap(ranges, all) : overlap(ranges, byFilter.get("")) || overlap(ranges, byFilter.get(name)),
+  );
 }
 
-/** Whether the row belongs to the range before or after the write. Once the budget is exhausted, it is assumed to. */
-function affects(table: TenantTable, { before, change }: Replacement, range: FilteredRange, budget: Budget): boolean {
-  const { filter } = range;
-  if (!contains(range, change.position)) return false;
-  if (filter === undefined) return true;
+function findAffected(
+  table: TenantTable,
+  sorted: readonly Replacement[],
+  ranges: readonly FilteredRange[],
+  budget: Budget,
+): Replacement | undefined {
+  budget.charge(stepsOfSearch(ranges));
+  for (const range of ranges)
+    for (let at = countLeading(sorted, ({ change }) => compareBytes(change.position, range.from) < 0); ; at++) {
+      const update = sorted[at];
+      if (update === undefined || !contains(range, update.change.position)) break;
+      if (affects(table, update, range, budget)) return update;
+    }
+  return undefined;
+}
+
+/** Whether the row matches before or after the write. Once the budget is exhausted, it is assumed to. */
+function affects(
+  table: TenantTable,
+  { before, change }: Replacement,
+  { filter }: FilteredRange,
+  budget: Budget,
+): boolean {
+  if (filter === undefined || budget.isExhausted) return true;
+  budget.charge(stepsPerRow + (change.position.length >> 5));
   if (tenantTest(table, filter)?.(change.position) === false) return false;
-  if (budget.isExhausted) return true;
   const fields = fieldsOf(filter);
   budget.charge(stepsPerField * fields.length);
   const extract = new FieldExtract(fields);
   return [before, change.document].some(
-    (stored) => stored !== undefined && matches(filter, extract.from(stored, 0, budget), budget),
+    (stored) => stored !== undefined && matchesWithin(filter, extract.from(stored, 0, budget), budget) !== false,
   );
 }

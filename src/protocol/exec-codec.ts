@@ -159,7 +159,7 @@ function encodeOp(op: Op): Wire {
   return encode(op);
 }
 
-function encodeStep(step: WriteStep): Wire {
+export function encodeStep(step: WriteStep): Wire {
   const { act, position, document, ifVersion } = step;
   const wire = [acts.indexOf(act), position, document];
   const terms = encodeStepOptions(step);

@@ -72,6 +72,30 @@ describe("a reservation", () => {
     );
   });
 
+  it("is compared with many rows or ranges without comparing all pairs", () => {
+    let reads = 0;
+    const wide = (n: number) => Uint8Array.of(n >> 8, n);
+    const rangesFrom = (first: number) =>
+      Array.from({ length: 1000 }, (_, n) => ({
+        get from() {
+          reads++;
+          return wide(first + 2 * n);
+        },
+        to: wide(first + 2 * n + 1),
+        filter: undefined,
+      }));
+    const reservations = reserved({ ranges: rangesFrom(0) });
+    const waits = (first: number) =>
+      reservations.mustWait({ id: younger, ranges: rangesFrom(first), isExclusive: true }, 1);
+    const blocked = (first: number) => {
+      const rows = rangesFrom(first).map(({ from }) => ({ position: from, document: undefined }));
+      const updates = rows.reverse().map((change) => ({ before: undefined, change }));
+      return reservations.blockedRow({ partitioning: "range" }, updates, undefined, 1);
+    };
+    assert.deepEqual([waits(1), waits(1998), blocked(1), blocked(1998)], [false, true, undefined, wide(1998)]);
+    assert.ok(reads < 200_000, `${reads} comparisons`);
+  });
+
   it("lets exclusive waiters run together after an owner that wrote nothing", () => {
     for (const writes of [true, false]) {
       const reservations = reserved({ isExclusive: true });
