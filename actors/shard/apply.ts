@@ -39,9 +39,10 @@ function applyChecked(state: ShardState, record: FragmentRecord, seq: number): E
   const summaries = trackChanges(state, record);
   const bounds = reshape(state, record);
   const own = applyRecord(replica, record, seq, state.window.add(record));
-  const writes = bounds.writes.length === 0 ? own : [...bounds.writes, ...own];
-  const indexEntries = [...trackTtlAndLocks(state, writes), ...maintainIndexes(state, writes)];
-  writes.push(...indexEntries, ...summaries);
+  const rows = bounds.writes.length === 0 ? own : [...bounds.writes, ...own];
+  const indexEntries = [...trackTtlAndLocks(state, rows), ...maintainIndexes(state, rows)];
+  // There may be more entries than a call can have arguments.
+  const writes = rows.concat(indexEntries, summaries);
   const work = applyWork(record.changes.length, changedBytes(record), indexEntries.length);
   wiring.shared.work?.applied(replica.fragment, work, state.mode.kind === "serving");
   const { clears } = bounds;

@@ -15,10 +15,11 @@ import { isEmptyRange, type StoreEntry, salvage, spanOf } from "../../src/fragme
 import { afterBytes, type Bytes, compareBytes, emptyBytes, joinBytes } from "../../src/kernel/bytes.js";
 import type { StoreClear } from "../../src/kernel/effect.js";
 import type { CopyChunk, HeldRows } from "../../src/protocol/peer.js";
+import { maxSteps } from "../../src/query/budget.js";
 import type { Position, PositionRange } from "../../src/table/table.js";
 import { trackingTuning } from "../../src/tracking/tuning.js";
 import type { Changes, CopyRun, Delta, Stretch } from "./copy-runs.js";
-import { leaveOrphans } from "./indexes.js";
+import { leaveOrphans, rowIndexingSteps } from "./indexes.js";
 import { inBackground, startLoad } from "./loading.js";
 import type { ShardState } from "./state.js";
 import { reportIncident } from "./status.js";
@@ -124,12 +125,18 @@ export function offerRows(state: ShardState, copy: CopyRun, maxBytes: number): H
   const rows: StoreEntry[] = [];
   let { until } = stretch;
   let bytes = 0;
+  let steps = 0;
   for (const row of storedRows(state, keysOf(state, copy.cursor, stretch))) {
-    if (rows.length >= rowsPerOffer(stretch, maxBytes) || bytes >= maxBytes * comparedPerCopied) {
+    if (
+      rows.length >= rowsPerOffer(stretch, maxBytes) ||
+      bytes >= maxBytes * comparedPerCopied ||
+      steps >= maxSteps.chunk
+    ) {
       until = positionOfRowKey((rows.at(-1) ?? row).key);
       break;
     }
     if (row.value.length === 0) onDamagedRow(state, delta);
+    else steps += rowIndexingSteps(state, row.value);
     rows.push(row);
     bytes += row.value.length;
   }

@@ -4,7 +4,13 @@
 // - Clearing a range (after a move or a restarted copy) leaves orphaned entries, which a later sweep removes.
 // - Batches yield to requests, to each other and to the disk.
 
-import { adjustCoverage, advanceCoverage, completeCoverage, isCovered } from "../../src/fragment/index-coverage.js";
+import {
+  adjustCoverage,
+  advanceCoverage,
+  completeCoverage,
+  isCovered,
+  rewindCoverage,
+} from "../../src/fragment/index-coverage.js";
 import {
   clearedRows,
   documentStart,
@@ -12,6 +18,7 @@ import {
   indexesRange,
   indexRange,
   isRowKey,
+  positionOfRowKey,
 } from "../../src/fragment/layout.js";
 import { isParked } from "../../src/fragment/parked.js";
 import type { RowChange } from "../../src/fragment/record.js";
@@ -21,7 +28,7 @@ import { isEmptyRange, type ReadPlan, type Store } from "../../src/fragment/stor
 import { type Indexes, indexingSteps } from "../../src/indexes/entries.js";
 import { entriesOf, indexWrites } from "../../src/indexes/maintenance.js";
 import { OrphanSlice, orphanKeys, orphanMark, orphanWrites } from "../../src/indexes/orphans.js";
-import { type Bytes, byteText, compareBytes } from "../../src/kernel/bytes.js";
+import { afterBytes, type Bytes, byteText, compareBytes } from "../../src/kernel/bytes.js";
 import type { Context } from "../../src/kernel/context.js";
 import { type Effects, none, type StoreClear, type StoreSpan, type StoreWrite } from "../../src/kernel/effect.js";
 import { Budget } from "../../src/query/budget.js";
@@ -35,7 +42,7 @@ import type { ShardState, ShardWiring } from "./state.js";
 import { publishStatus } from "./status.js";
 import { wake } from "./timers.js";
 import { shardTuning } from "./tuning.js";
-import { findDuplicates, uniquePlan, unvalidatedDefs } from "./unique.js";
+import { DuplicateSearch, findDuplicates, storedAt, uniquePlan, unvalidatedDefs } from "./unique.js";
 
 const { rowsPerSlice, sliceEveryMs, slicesAtOnce } = shardTuning.indexBuilds;
 const runPollMs = 100;
@@ -54,13 +61,35 @@ export function maintainIndexes(
     if (written.has(name)) return written.get(name);
     return read.has(name) ? read.get(name) : state.wiring.store.get(key);
   };
-  const entries = indexWrites(indexes, state.replica.prefix, writes, replaced ?? before, state.wiring.shared.indexWork);
+  const { prefix, indexes: coverage } = state.replica;
+  const skipped: Bytes[] = [];
+  const entries = indexWrites(indexes, prefix, writes, replaced ?? before, state.wiring.shared.indexWork, skipped);
+  if (skipped.length > 0) leaveToBuild(state, skipped);
   for (const { key, value } of writes) if (isRowKey(key)) written.set(byteText(key), value);
   if (entries.length > 0) noteIndexedWrites(state, writes);
   noteDeletedEntries(state, entries);
-  if (findDuplicates(state, indexes, writes, before)) entries.push(metadataWrite(state.replica));
+  findDuplicates(state, indexes, writes, before);
+  if (state.replica.indexes !== coverage) entries.push(metadataWrite(state.replica));
   read.clear();
   return entries;
+}
+
+/** A build adds the entries of these rows, and a sweep removes their old ones. */
+function leaveToBuild(state: ShardState, keys: readonly Bytes[]): void {
+  const { replica, wiring, deferred } = state;
+  const from = keys.reduce((least, key) => (compareBytes(key, least) < 0 ? key : least));
+  const last = keys.reduce((most, key) => (compareBytes(key, most) > 0 ? key : most));
+  replica.indexes = replica.indexes.map((one) => rewindCoverage(one, positionOfRowKey(from)));
+  deferred.push({
+    kind: "commit",
+    writes: requestOrphanSweep(wiring, replica.prefix, [{ from, to: afterBytes(last) }]),
+  });
+}
+
+/** The work of adding or removing the index entries of a stored row. */
+export function rowIndexingSteps(state: ShardState, stored: Bytes | undefined): number {
+  const indexes = indexesOf(state);
+  return indexes === undefined ? 0 : indexingSteps(indexes, stored, documentStart);
 }
 
 /** Caches the rows that a write batch reads, because index maintenance needs them again. */
@@ -139,6 +168,8 @@ export function onIndexingTimer(state: ShardState, context: Context): Effects {
   const indexes = indexesOf(state);
   if (indexes === undefined || !hasWork(state) || wiring.shared.indexingAtMs > stepAtMs) return none;
   indexing.isArmed = true;
+  const pauseMs = wiring.shared.pacers.builds.pauseMs(state.config.table.name, stepAtMs);
+  if (pauseMs > 0) return [wake("indexing", pauseMs)];
   const isBuilding = state.replica.indexes.some(isUnfinished);
   if (isBuilding && !acquireRun(state, firstUnindexed(state))) {
     publishStatus(state);
@@ -207,15 +238,15 @@ function* buildPlan(state: ShardState, indexes: Indexes): ReadPlan {
   });
 }
 
-/** The entries that the next rows need in the unfinished indexes. `rows` is filled only for a search for duplicates. */
-function readSlice(
-  state: ShardState,
-  indexes: Indexes,
-): { entries: StoreWrite[]; rows: StoreWrite[]; next: Bytes | undefined } {
-  const { replica, indexing } = state;
-  const entries: StoreWrite[] = [];
-  const rows: StoreWrite[] = [];
-  const isOpen = unvalidatedDefs(indexes).length > 0;
+interface UnindexedRow {
+  readonly position: Bytes;
+  readonly entries: readonly StoreWrite[];
+}
+
+/** The next rows, with the entries that they need in the unfinished indexes. */
+function readSlice(state: ShardState, indexes: Indexes): { rows: UnindexedRow[]; next: Bytes | undefined } {
+  const { replica } = state;
+  const rows: UnindexedRow[] = [];
   const unfinished = { ...indexes, defs: indexes.defs.filter(({ id }) => !isCovered(replica.indexes, id)) };
   const budget = new Budget();
   const next = walkSlice(
@@ -223,28 +254,38 @@ function readSlice(
     unindexedSlice(state),
     (_position, entry, keyLength) => {
       const key = entry.slice(0, keyLength);
-      if (isOpen) rows.push({ key, value: entry.slice(keyLength) });
-      entries.push(
-        ...entriesOf(unfinished, replica.prefix, key, indexes.extract.from(entry, keyLength + documentStart)),
-      );
+      const document = indexes.extract.from(entry, keyLength + documentStart);
+      rows.push({ position: positionOfRowKey(key), entries: entriesOf(unfinished, replica.prefix, key, document) });
       budget.charge(indexingSteps(unfinished, entry, keyLength + documentStart));
-      indexing.rows++;
     },
     budget,
   );
-  return { entries, rows, next };
+  return { rows, next };
 }
 
+/** The slice ends early if the search for duplicates takes long. */
 function buildSlice(state: ShardState, indexes: Indexes): StoreWrite[] {
-  const { entries, rows, next } = readSlice(state, indexes);
-  advanceCursors(state, next);
-  findDuplicates(state, indexes, rows, (key) => state.wiring.store.get(key));
-  return [...entries, metadataWrite(state.replica)];
+  const { rows, next } = readSlice(state, indexes);
+  const budget = new Budget();
+  const search = new DuplicateSearch(state, indexes, (position) => storedAt(state, position), budget);
+  let count = 0;
+  for (const { position } of rows) {
+    if (budget.shouldYield) break;
+    budget.beginRequest();
+    search.check(position);
+    count++;
+  }
+  advanceCursors(state, rows[count]?.position ?? next);
+  search.stopBuilds({ failsIfCostly: true });
+  state.indexing.rows += count;
+  state.wiring.shared.pacers.builds.charge(state.config.table.name, budget.steps, state.stepAtMs);
+  return [...rows.slice(0, count).flatMap(({ entries }) => entries), metadataWrite(state.replica)];
 }
 
 function collectSlice(state: ShardState, indexes: Indexes, run: IndexRun): Effects {
-  const { entries, next } = readSlice(state, indexes);
-  for (const { key } of entries) run.entries.add(key);
+  const { rows, next } = readSlice(state, indexes);
+  for (const { entries } of rows) for (const { key } of entries) run.entries.add(key);
+  state.indexing.rows += rows.length;
   run.cursor = next;
   publishStatus(state);
   return none;

@@ -16,8 +16,10 @@ import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
 import { fault } from "../../src/kernel/fault.js";
 import type { Hash } from "../../src/kernel/hash.js";
 import type { PeerAnswer, PeerRequest, PulledRows, PullRange, WindowSlice } from "../../src/protocol/peer.js";
+import { maxSteps } from "../../src/query/budget.js";
 import type { Position, PositionRange } from "../../src/table/table.js";
 import { replicaIncomplete, wrongFragment } from "./answer.js";
+import { rowIndexingSteps } from "./indexes.js";
 import { armLoopLag, loopLagOf } from "./loop-lag.js";
 import { shapeOf } from "./reshape.js";
 import type { ShardState } from "./state.js";
@@ -101,10 +103,11 @@ export function onPullRequest(
 
 /** Each row is sent together with its lock entries. */
 function findRows(
-  { replica, wiring, locks }: ShardState,
+  state: ShardState,
   positions: readonly Bytes[],
   budget: ReplyBudget,
 ): (readonly [Bytes, Bytes | null])[] {
+  const { replica, wiring, locks } = state;
   const found: (readonly [Bytes, Bytes | null])[] = [];
   for (const position of positions) {
     const row: typeof found = [];
@@ -117,17 +120,18 @@ function findRows(
     row.push([position, value]);
     if (found.length > 0 && !budget.fits(bytesOf(row))) break;
     found.push(...row);
-    if (budget.fills(bytesOf(row))) break;
+    if (budget.fills(bytesOf(row), stepsOf(state, row))) break;
   }
   return found;
 }
 
 function readRange(
-  { replica, wiring }: ShardState,
+  state: ShardState,
   range: PositionRange,
   reverse: boolean,
   maxBytes: number,
 ): { readonly rows: Entry[]; readonly covered: PositionRange } {
+  const { replica, wiring } = state;
   const { from, to } = rowRange(replica.prefix, range);
   const budget = replyBudget(maxBytes);
   const rows: Entry[] = [];
@@ -135,7 +139,7 @@ function readRange(
   for (const row of rowsWithLocks(wiring.store.range(from, to, reverse))) {
     isFull = rows.length > 0 && !budget.fits(bytesOf(row));
     if (!isFull) rows.push(...row);
-    isFull ||= budget.fills(bytesOf(row));
+    isFull ||= budget.fills(bytesOf(row), stepsOf(state, row));
     if (isFull) break;
   }
   const last = isFull ? rows.at(-1)?.[0] : undefined;
@@ -164,11 +168,15 @@ function bytesOf(entries: PulledRows["found"]): number {
   return entries.reduce((sum, [position, value]) => sum + position.length + (value?.length ?? 0), 0);
 }
 
+function stepsOf(state: ShardState, entries: PulledRows["found"]): number {
+  return entries.reduce((sum, [, value]) => sum + rowIndexingSteps(state, value ?? undefined), 0);
+}
+
 interface ReplyBudget {
   /** Whether the message has room for this many more bytes. */
   fits(bytes: number): boolean;
-  /** Counts an entry, and reports whether the reply has reached the requested size. */
-  fills(bytes: number): boolean;
+  /** Counts an entry, and reports whether the reply has reached the requested size or enough work of indexing. */
+  fills(bytes: number, steps?: number): boolean;
 }
 
 function boundedBytes(requested: number): number {
@@ -180,12 +188,14 @@ function replyBudget(maxBytes: number): ReplyBudget {
   const maxEntries = entriesWithin(limitBytes);
   let taken = 0;
   let count = 0;
+  let work = 0;
   return {
     fits: (bytes) => taken + bytes <= maxPayloadBytes(),
-    fills(bytes) {
+    fills(bytes, steps = 0) {
+      work += steps;
       taken += bytes;
       count++;
-      return taken >= limitBytes || count >= maxEntries;
+      return taken >= limitBytes || count >= maxEntries || work >= maxSteps.chunk;
     },
   };
 }

@@ -5,7 +5,7 @@
 //   created.
 
 import type { RowRule } from "../../src/fragment/batch.js";
-import { hasAllEntries } from "../../src/fragment/index-coverage.js";
+import { hasAllEntries, rewindCoverage } from "../../src/fragment/index-coverage.js";
 import { documentStart, isRowKey, positionOfRowKey, rowKey } from "../../src/fragment/layout.js";
 import type { RowChange } from "../../src/fragment/record.js";
 import { isSparse } from "../../src/fragment/replica.js";
@@ -16,7 +16,7 @@ import { partBytes } from "../../src/indexes/value-key.js";
 import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
 import type { StoreWrite } from "../../src/kernel/effect.js";
 import { type Fault, fault } from "../../src/kernel/fault.js";
-import { type Budget, costlyRequest } from "../../src/query/budget.js";
+import { Budget, costlyRequest } from "../../src/query/budget.js";
 import { duplicateRows, uniqueViolation } from "../../src/query/claims.js";
 import { pathText } from "../../src/query/path.js";
 import { boundText } from "../../src/table/key.js";
@@ -81,41 +81,59 @@ function checkFor(state: ShardState, indexes: Indexes, defs: readonly IndexDef[]
   return createUniqueCheck(indexes, defs, state.wiring.store, state.replica.prefix, state.config.table, nowMs);
 }
 
-/** Looks for duplicates among rows that are written or indexed during a build. True if a cursor was moved back. */
+/** Looks for duplicates among rows that are written during a build. If that is too costly, the build does it later. */
 export function findDuplicates(
   state: ShardState,
   indexes: Indexes,
   writes: readonly StoreWrite[],
   rowOf: (key: Bytes) => Bytes | undefined,
-): boolean {
-  const coverage = state.replica.indexes;
+): void {
+  if (unvalidatedDefs(indexes).length === 0) return;
+  // A record may write a row several times; only its result counts.
   const rowAt = (position: Position): Bytes | undefined =>
     rowOf(rowKey(state.replica.prefix, position))?.subarray(documentStart);
-  for (const def of unvalidatedDefs(indexes)) {
-    const check = checkFor(state, indexes, [def], timeMs(state, state.stepAtMs));
-    for (const { key } of writes) {
-      if (!isRowKey(key)) continue;
-      const position = positionOfRowKey(key);
-      // A record may write a row several times; only its result counts.
-      const document = rowAt(position);
-      if (document === undefined) continue;
-      const clash = check.findViolation(position, document, rowAt);
-      if (clash !== undefined) stopBuildAt(state, clash, position);
+  const search = new DuplicateSearch(state, indexes, rowAt, new Budget());
+  for (const { key } of writes) if (isRowKey(key)) search.check(positionOfRowKey(key));
+  search.stopBuilds({ failsIfCostly: false });
+}
+
+/** Checks the rows of one commit against the unvalidated indexes. */
+export class DuplicateSearch {
+  private readonly checks: readonly UniqueCheck[];
+  private readonly found: { readonly clash: UniqueViolation; readonly position: Position }[] = [];
+
+  constructor(
+    private readonly state: ShardState,
+    indexes: Indexes,
+    private readonly rowAt: (position: Position) => Bytes | undefined,
+    private readonly budget: Budget,
+  ) {
+    this.checks = unvalidatedDefs(indexes).map((def) => checkFor(state, indexes, [def], timeMs(state, state.stepAtMs)));
+  }
+
+  check(position: Position): void {
+    const document = this.checks.length === 0 ? undefined : this.rowAt(position);
+    if (document === undefined) return;
+    for (const check of this.checks) {
+      const clash = check.findViolation(position, document, this.rowAt, this.budget);
+      if (clash !== undefined) this.found.push({ clash, position });
       check.note(position, document);
     }
   }
-  return state.replica.indexes !== coverage;
-}
 
-function stopBuildAt(state: ShardState, clash: UniqueViolation, position: Position): void {
-  const { replica, indexing, mode } = state;
-  const { id } = clash.index;
-  if (mode.kind === "serving" && !indexing.duplicates.has(id))
-    indexing.duplicates.set(id, duplicateText(state, clash, position).slice(0, maxDuplicateTextLength));
-  replica.indexes = replica.indexes.map((one) => {
-    const isPast = one.index === id && (one.cursor === undefined || compareBytes(one.cursor, position) > 0);
-    return isPast ? { index: id, cursor: position.slice() } : one;
-  });
+  /** Moves the cursor of each index back to the first row that has a duplicate or could not be checked. */
+  stopBuilds({ failsIfCostly }: { readonly failsIfCostly: boolean }): void {
+    const { replica, indexing, mode } = this.state;
+    for (const { clash, position } of this.found) {
+      const { id } = clash.index;
+      if (mode.kind === "serving" && (failsIfCostly || !clash.isTooCostly) && !indexing.duplicates.has(id))
+        indexing.duplicates.set(id, duplicateText(this.state, clash, position).slice(0, maxDuplicateTextLength));
+      replica.indexes = replica.indexes.map((one) => {
+        const isPast = one.index === id && (one.cursor === undefined || compareBytes(one.cursor, position) > 0);
+        return isPast ? rewindCoverage(one, position) : one;
+      });
+    }
+  }
 }
 
 /** Describes the duplicates that these rows have in a complete, local index. */
@@ -150,9 +168,11 @@ function duplicateFault(state: ShardState, { index, other, isTooCostly }: Unique
   return uniqueViolation(index, state.config.table, other);
 }
 
-function duplicateText(state: ShardState, { index, other }: UniqueViolation, position: Position): string {
+function duplicateText(state: ShardState, { index, other, isTooCostly }: UniqueViolation, position: Position): string {
   const on = index.fields.map(pathText).join(", ");
   const key = boundText(state.config.table, position);
+  if (isTooCostly)
+    return `row ${key} cannot be checked, because too many values of ${on} share their first ${partBytes - 1} bytes (index a hash of the value)`;
   return other === undefined
     ? `row ${key} has a list in ${on} with too many members`
     : `rows ${boundText(state.config.table, other)} and ${key} have the same ${on}`;

@@ -219,7 +219,7 @@ function addRow(reading: Reading, entry: Bytes, keyLength: number): Bytes | unde
   if (sealing === undefined) writer.add(rowsPart, entry.subarray(rowPrefix, keyLength), entry.subarray(keyLength));
   else writer.addSealed(entry, keyLength, sealing.prefix, sealing.seal);
   reading.steps += indexingSteps?.(entry, keyLength + documentStart) ?? 0;
-  if (writer.bytes < maxBytes && writer.count < entriesWithin(maxBytes) && reading.steps < 2 * maxSteps.turn)
+  if (writer.bytes < maxBytes && writer.count < entriesWithin(maxBytes) && reading.steps < maxSteps.chunk)
     return undefined;
   return joinBytes(Uint8Array.of(rowsPart), entry.subarray(rowPrefix, keyLength));
 }

@@ -41,6 +41,11 @@ export function advanceCoverage({ isRebuild, ...rest }: Coverage, cursor: Bytes 
   return { ...rest, cursor, ...(isRebuild && cursor !== undefined && { isRebuild }) };
 }
 
+/** Makes the build of an index pass `position` again. */
+export function rewindCoverage({ index, cursor }: Coverage, position: Bytes): Coverage {
+  return { index, cursor: cursor === undefined || compareBytes(cursor, position) > 0 ? position.slice() : cursor };
+}
+
 /** Restricts coverage to `range`, for a split. */
 export function coverageWithin(known: readonly Coverage[], range: PositionRange): readonly Coverage[] {
   return known.map((one) => {

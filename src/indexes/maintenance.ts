@@ -4,20 +4,32 @@
 import { documentStart, indexKey, isRowKey, positionOfRowKey } from "../fragment/layout.js";
 import { type Bytes, byteText, emptyBytes, sameBytes } from "../kernel/bytes.js";
 import type { StoreWrite } from "../kernel/effect.js";
-import type { Budget } from "../query/budget.js";
+import { type Budget, maxSteps } from "../query/budget.js";
 import type { Document } from "../query/query.js";
 import { chargeEntries, entryValues, hasSameValues, type Indexes, withFormerEntries } from "./entries.js";
 
-/** `before` returns the stored value for a row key. Omit it if all rows are new. */
+/** A primary logs less in one record, unless the record is older than the indexes. */
+const maxRecordSteps = 2 * maxSteps.request;
+
+/**
+ * `before` returns the stored value for a row key. Omit it if all rows are new. If `skipped` is given, it receives the
+ * keys of the rows that were left out because there was too much work.
+ */
 export function indexWrites(
   indexes: Indexes,
   prefix: number,
   writes: readonly StoreWrite[],
   before?: (key: Bytes) => Bytes | undefined,
   budget?: Budget,
+  skipped?: Bytes[],
 ): StoreWrite[] {
   const entries: StoreWrite[] = [];
+  const lastStep = (budget?.steps ?? 0) + maxRecordSteps;
   for (const { key, value } of lastOfEach(writes)) {
+    if (skipped !== undefined && budget !== undefined && budget.steps > lastStep) {
+      skipped.push(key);
+      continue;
+    }
     const stored = before?.(key);
     const old = stored === undefined ? undefined : indexes.extract.from(stored, documentStart, budget);
     const updated = value === undefined ? undefined : indexes.extract.from(value, documentStart, budget);

@@ -59,6 +59,8 @@ const hashBytes = 4;
 const stepsPerLookup = 30;
 /** A unique value has one entry, apart from those of expired rows and truncated values. */
 const plannedEntries = 64;
+/** More than the entries that one turn can write. Further rows are read when needed. */
+const plannedRows = 16_384;
 
 export function createUniqueCheck(
   indexes: Indexes,
@@ -108,12 +110,14 @@ export function createUniqueCheck(
     *plan(rows) {
       const searches = rows.flatMap(searchesFor);
       yield searches.map(({ span }) => span);
-      yield searches.flatMap(({ span, positionAt }) => {
-        const keys: Bytes[] = [];
+      const keys: Bytes[] = [];
+      for (const { span, positionAt } of searches) {
+        const last = Math.min(plannedRows, keys.length + plannedEntries);
+        if (keys.length === last) break;
         for (const { key } of store.range(span.from, span.to, false))
-          if (keys.push(rowKey(prefix, key.subarray(positionAt))) >= plannedEntries) break;
-        return keys;
-      });
+          if (keys.push(rowKey(prefix, key.subarray(positionAt))) >= last) break;
+      }
+      yield keys;
     },
     findViolation(position, document, rowAt, budget) {
       const own = live(document);

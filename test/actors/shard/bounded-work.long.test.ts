@@ -83,6 +83,59 @@ describe("shard: bounded work", function () {
     assert.deepEqual(outcomes(), ["CONFLICT", "CONFLICT", "CONFLICT"]);
   });
 
+  it("does not evaluate a costly scan and a costly write of one message in one step", () => {
+    const node = withRows(1);
+    const [step] = stepsOf(write("delete", "k0", {}, ""));
+    assert.ok(step);
+    const { nowMs } = node;
+    const counts: number[] = [];
+    let evaluations = 0;
+    const counted = () => Object.defineProperty({ ...filter }, "of", { get: () => ++evaluations && Object(filter).of });
+    // The kernel reads the clock before each step.
+    node.nowMs = () => {
+      counts.push(evaluations);
+      return nowMs();
+    };
+    const job = node.exec({ ...scan, filter: counted() }, batchOf("c", [{ ...step, condition: counted() }]));
+    assert.equal(node.outcome(job, 1), "CONFLICT");
+    assert.equal(new Set(counts).size, 3, `evaluations before each step: ${counts}`);
+  });
+
+  it("answers the retries of a rejected costly write at once, until its row or condition changes", () => {
+    const node = withRows(1);
+    const [step] = stepsOf(write("delete", "k0", {}, ""));
+    assert.ok(step);
+    const costly = batchOf("c", [{ ...step, condition: filter }]);
+    assert.equal(node.outcome(node.exec(costly)), "CONFLICT");
+    node.pass(1000);
+    node.exec(put("other", 1));
+    const job = node.exec(costly, costly, costly);
+    assert.deepEqual(
+      times(3, (at) => node.outcome(job, at)),
+      ["CONFLICT", "CONFLICT", "CONFLICT"],
+    );
+    node.exec(write("put", "k0", { v: [-1] }, "matching"));
+    assert.ok(Array.isArray(node.outcome(node.exec(costly))));
+
+    node.exec(write("put", "k0", row, "again"));
+    assert.equal(node.outcome(node.exec(batchOf("d", [{ ...step, condition: filter }]))), "CONFLICT");
+    node.pass(1000);
+    const negated = node.exec(batchOf("d", [{ ...step, condition: { op: "not", of: filter } }]));
+    assert.ok(Array.isArray(node.outcome(negated)));
+  });
+
+  it("does not plan the reads of a costly write and execute it in one step", () => {
+    const node = withRows(1);
+    node.index({ id: 1, name: "u", fields: [["mail"]], unique: "table", enforced: true, unicode: true });
+    node.assign(2, "n1", []);
+    node.pass(100);
+    const [step] = stepsOf(write("delete", "k0", {}, ""));
+    assert.ok(step);
+    const job = node.exec(batchOf("c", [{ ...step, condition: filter }]));
+    assert.equal(node.outcome(job), "waiting");
+    advance(node, () => node.outcome(job) === "CONFLICT");
+  });
+
   it("rejects a batch that decodes a large row for each step, but not one that only checks versions", () => {
     const node = withRows(1);
     const [step] = stepsOf(write("update", "k0", { n: 1 }, ""));
@@ -118,6 +171,14 @@ describe("shard: bounded work", function () {
     const batch = node.exec(batchOf("all", indexedPuts(limits.batchOps).flatMap(stepsOf)));
     advance(node, () => node.result(batch) !== undefined);
     assert.deepEqual([node.outcome(batch), node.entries], ["TOO_LARGE", 30 * 16 * 64]);
+  });
+
+  it("applies a batch with nearly the most index entries", () => {
+    const node = withRows(0);
+    node.index(...indexes);
+    node.assign(2, "n1", []);
+    const job = node.exec(batchOf("all", indexedPuts(180).flatMap(stepsOf)));
+    assert.deepEqual([node.result(job)?.op, node.entries], ["write", 180 * 16 * 64]);
   });
 
   it("does not count the index entries that a batch leaves unchanged", () => {

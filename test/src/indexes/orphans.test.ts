@@ -70,6 +70,17 @@ describe("the sweep for orphaned index entries", () => {
     assert.deepEqual(table.sweep(), { entries: 1020, rowReads: 4 + 70 });
   });
 
+  it("checks only a few costly rows in a slice", () => {
+    const table = new Table();
+    table.clear(0, 100);
+    const value = rowValue(1, must(encodeDocument({ n: Array.from({ length: 16_000 }, () => 0) })));
+    const rows = Array.from({ length: 100 }, (_, n) => ({ key: rowKey(prefix, at(n)), value }));
+    table.store.commit(rows, [], undefined);
+    const { length } = new OrphanSlice(table.store, prefix, indexes, indexesRange(prefix).from).deletions();
+    assert.ok(length > 0 && length <= 4, `${length} rows were checked`);
+    assert.equal(table.sweep().entries, 1400);
+  });
+
   it("checks all rows after an earlier release has set the flag", () => {
     const table = new Table();
     const flag = { key: hasOrphansKey(prefix), value: Uint8Array.of(1) };
