@@ -1,5 +1,4 @@
 // The costliest legal requests run on one node of a real cluster, while another table is in use.
-// The lease and the deadlines are long, so that the speed of the machine does not decide. The shard's tests count the work.
 
 import assert from "node:assert/strict";
 import { FaultError, type Table } from "../../cluster/client/index.js";
@@ -40,7 +39,7 @@ describe("costly requests", function () {
   }
 
   before(async () => {
-    await guarded.begin({ nodes: 2, lease: "10s" });
+    await guarded.begin({ nodes: 2 });
     await guarded.client.admin.createTable({ name: "other", fragments: 2, replicas: 2 });
     for (let at = 0; at < 8; at++) await guarded.client.table("other").put(`k${at}`, { n: 0 }, patient);
   });
@@ -55,7 +54,7 @@ describe("costly requests", function () {
     return guarded.client.table(name);
   }
 
-  /** Uses the other table for as long as `costly` runs. */
+  /** Uses the other table, with default deadlines, for as long as `costly` runs. */
   async function meanwhile<T>(costly: Promise<T>): Promise<T> {
     let isOver = false;
     const ended = Promise.allSettled([costly]).then(() => {
@@ -63,9 +62,9 @@ describe("costly requests", function () {
     });
     const other = guarded.client.table("other");
     for (let n = 1; !isOver; n++) {
-      await other.put(`k${n % 8}`, { n }, patient);
-      assert.equal((await other.get(`k${n % 8}`, patient))?.doc.n, n);
-      assert.equal((await other.page(patient)).rows.length, 8);
+      await other.put(`k${n % 8}`, { n });
+      assert.equal((await other.get(`k${n % 8}`))?.doc.n, n);
+      assert.equal((await other.page({})).rows.length, 8);
     }
     await ended;
     assert.deepEqual(await readEpochs(), epochs);
@@ -117,7 +116,7 @@ describe("costly requests", function () {
     const table = await newTable();
     for (const index of costlyIndexes) await guarded.client.admin.createIndex({ table: `t${tables}`, ...index });
     const puts = times(1000, (at) => ({ op: "put", key: `k${at}`, doc: indexedRow }) as const);
-    const calls = [puts, puts.slice(0, 100)].map((steps) => outcomeOf(table.batch(steps, patient)));
+    const calls = [puts, puts.slice(0, 180)].map((steps) => outcomeOf(table.batch(steps, patient)));
     assert.deepEqual(await meanwhile(Promise.all(calls)), ["TOO_LARGE", "ok"]);
   });
 });
