@@ -3,6 +3,8 @@
 // - Results return as messages, never synchronously from `perform`.
 // - Messages are processed in short time slices, so that I/O and timers are not starved.
 // - Heartbeats overtake other messages. Log records get up to `logTurnMs` of each time slice; the rest stay queued.
+// - Timers and I/O run between long steps, also those of hosts that share a thread. Heartbeats get their own time slice,
+//   because nothing is sent before it ends.
 
 // Loads the native string decoder, which `src/kernel/msgpack.ts` then uses.
 import "msgpackr";
@@ -82,6 +84,8 @@ interface Parts {
 /** The clock is checked after each message, because a few long ones in a row would delay the heartbeats. */
 export const turnMs = 4;
 const logTurnMs = 40;
+/** After this much work, timers and I/O come before any other. */
+export const longTurnMs = 50;
 /** Queue length above which tailed streams get backpressure. */
 const pressedMessages = 4096;
 const restoreEveryMs = 1000;
@@ -92,21 +96,30 @@ export function createWorld(spec: WorldSpec): HostWorld {
   const { connection, store, random, log } = spec;
   let closed = false;
   let due = false;
+  let dueSinceMs = 0;
+  let urgentMessages = 0;
+  /** The log's part of the last time slice was put off. */
+  let isLogNext = false;
   const counts = zeroCounts();
   const pacer = new BackgroundPacer();
   const backlog = new LogBacklog();
 
   function turn(): void {
     if (closed) return;
-    counts.turns++;
     const startMs = performance.now();
-    const endMs = startMs + turnMs;
+    const isRouter = kernel.has("router");
+    if (!isRouter && urgentMessages === 0 && startMs - dueSinceMs >= longTurnMs) {
+      dueSinceMs = Number.POSITIVE_INFINITY;
+      return void setImmediate(turn);
+    }
+    counts.turns++;
+    const urgent = urgentMessages;
+    urgentMessages = 0;
     let left = 1;
     try {
       // A router paces its own work. Requests left in its mailbox would bypass admission control and delay replies.
-      if (kernel.has("router")) left = kernel.run(kernel.load().waiting);
-      while (left > 0 && performance.now() < endMs) left = kernel.run(1);
-      if (!backlog.isEmpty) left = applyLog(left);
+      if (isRouter) left = kernel.run(kernel.load().waiting);
+      left = urgent > 0 && !isRouter ? kernel.run(urgent) : runSlice(left, startMs);
     } catch (error) {
       // Actor errors never reach this point: the kernel itself has failed, and the host must restart.
       return spec.onCrash("kernel", error);
@@ -116,6 +129,12 @@ export function createWorld(spec: WorldSpec): HostWorld {
     if (left > 0 || !backlog.isEmpty) scheduled();
   }
   /** Returns the number of messages still queued. */
+  function runSlice(queued: number, startMs: number): number {
+    let left = queued;
+    while (!isLogNext && left > 0 && performance.now() < startMs + turnMs) left = kernel.run(1);
+    isLogNext = !isLogNext && !backlog.isEmpty && performance.now() >= startMs + longTurnMs;
+    return backlog.isEmpty || isLogNext ? left : applyLog(left);
+  }
   function applyLog(queued: number): number {
     const endMs = performance.now() + logTurnMs;
     let left = queued;
@@ -128,6 +147,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
   function scheduled(): void {
     if (due) return;
     due = true;
+    dueSinceMs = performance.now();
     setImmediate(turn);
   }
   /** Delivers the result of a NATS, LMDB, timer or worker thread operation to an actor. */
@@ -135,8 +155,9 @@ export function createWorld(spec: WorldSpec): HostWorld {
     "an I/O result",
     (actor: ActorId, message: WorldMessage | Prefetched, urgent?: boolean) => {
       if (closed) return;
-      if (urgent === true && message.kind !== "prefetched") kernel.deliverUrgent(actor, message);
-      else kernel.deliver(actor, message);
+      if (urgent !== true || message.kind === "prefetched") return kernel.deliver(actor, message);
+      urgentMessages++;
+      kernel.deliverUrgent(actor, message);
     },
   );
 
