@@ -189,6 +189,7 @@ function buildRecord(state: ShardState, epoch: number, context: Context): Effect
   const growth = growthGuard(state);
   const budget = new Budget();
   const schema = schemaCheckOf(state.config.table, budget);
+  schema?.prepare();
   const batch = nextBatch(state, context, growth, budget, schema);
   const answers: Done[] = [];
   const jobs: WriteJob[] = [];

@@ -14,6 +14,7 @@ import { checkSyntax, Validator } from "./validator.js";
 
 /** In the steps of `query/budget.ts`. */
 const maxRequestSteps = 4_000_000;
+const stepsPerSchemaCharacter = 50;
 const utf8 = new TextEncoder();
 const validators = new WeakMap<object, Validator | Fault>();
 
@@ -80,6 +81,18 @@ export class SchemaCheck {
     return this.budget.shouldYield;
   }
 
+  /** Compiles the schema unless it is cached, and counts that work, so that the caller can yield before a request. */
+  prepare(): void {
+    if (!validators.has(this.owner)) this.budget.charge(this.schema.length * stepsPerSchemaCharacter);
+    this.compiled();
+  }
+
+  private compiled(): Validator | Fault {
+    const validator = validators.get(this.owner) ?? compileStored(this.schema);
+    validators.set(this.owner, validator);
+    return validator;
+  }
+
   /** The documents that follow must be checked together, so they share a budget. */
   beginRequest(): void {
     this.stepsBeforeRequest = this.steps;
@@ -87,8 +100,7 @@ export class SchemaCheck {
 
   /** Returns BAD_DOCUMENT with the field and keyword, or TOO_LARGE if the request has used up its budget. */
   readonly check = (document: Document): Fault | undefined => {
-    const validator = validators.get(this.owner) ?? compileStored(this.schema);
-    validators.set(this.owner, validator);
+    const validator = this.compiled();
     if (!(validator instanceof Validator)) return validator;
     const left = maxRequestSteps - (this.steps - this.stepsBeforeRequest);
     const { steps, isComplete, violation } = validator.check(document, left);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { limits } from "../../../src/config/limits.js";
 import type { Document } from "../../../src/query/query.js";
 import { decodeSchema, SchemaCheck } from "../../../src/validation/table-schema.js";
+import { costlySchema } from "../query/costly.js";
 
 function turnOf(given: object): () => SchemaCheck {
   const schema = decodeSchema(given);
@@ -144,6 +145,15 @@ describe("a table's schema", function () {
     assert.deepEqual([codes[0], codes.at(-1), turn.shouldYield], [undefined, "TOO_LARGE", true]);
     turn.beginRequest();
     assert.equal(turn.check({ v: "a" }), undefined);
+  });
+
+  it("gives the compilation of a large schema its own turn", () => {
+    const yields = (turn: SchemaCheck): boolean => {
+      turn.prepare();
+      return turn.shouldYield;
+    };
+    const large = turnOf(costlySchema);
+    assert.deepEqual([large(), large(), turnOf({ required: ["v"] })()].map(yields), [true, false, false]);
   });
 
   it("rejects a document that would take too much work", () => {
