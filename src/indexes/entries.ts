@@ -47,7 +47,7 @@ export function entryValues(index: IndexDef, document: Document): readonly Bytes
 }
 
 /** Steps of `query/budget.ts`. An entry is computed, compared with the row's others, and stored; a claim is also sent. */
-const steps = { perEntry: 20, perClaim: 100, perMember: 3 } as const;
+const steps = { perEntry: 35, perClaim: 100, perMember: 3 } as const;
 
 /** Estimates the work of adding or removing the entries of a stored document, which every replica has to do. */
 export function indexingSteps({ defs, extract }: Indexes, stored: Bytes | undefined, start = 0): number {

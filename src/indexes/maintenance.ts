@@ -43,7 +43,7 @@ export function indexWrites(
       // Of several spellings, it is unknown which ones have an entry.
       const existing = removed === current ? current : [];
       const added = updated === undefined ? [] : entryValues(def, updated);
-      const [isAdded, exists] = [memberTest(added), memberTest(existing)];
+      const [isAdded, exists] = [memberTest(removed.length > 0 ? added : []), memberTest(existing)];
       for (const values of removed)
         if (!isAdded(values)) entries.push({ key: indexKey(prefix, def.id, values, position), value: undefined });
       for (const values of added)

@@ -116,7 +116,7 @@ describe("costly requests", function () {
     const table = await newTable();
     for (const index of costlyIndexes) await guarded.client.admin.createIndex({ table: `t${tables}`, ...index });
     const puts = times(1000, (at) => ({ op: "put", key: `k${at}`, doc: indexedRow }) as const);
-    const calls = [puts, puts.slice(0, 180)].map((steps) => outcomeOf(table.batch(steps, patient)));
+    const calls = [puts, puts.slice(0, 110)].map((steps) => outcomeOf(table.batch(steps, patient)));
     assert.deepEqual(await meanwhile(Promise.all(calls)), ["TOO_LARGE", "ok"]);
   });
 });

@@ -14,7 +14,7 @@ const indexes = costlyIndexes.map(
 const unique: IndexDef = { id: 1, name: "u", fields: [["v"]], unique: "table", unicode: true };
 const entriesPerRow = 16 * 64;
 const rows = 40;
-/** A step has room for about 20 of these rows. */
+/** A step has room for at most 20 of these rows. */
 const maxRows = 25;
 
 /** The most entries and rows that one step has written, and the most rows that it has read by key. */

@@ -173,12 +173,27 @@ describe("shard: bounded work", function () {
     assert.deepEqual([node.outcome(batch), node.entries], ["TOO_LARGE", 30 * 16 * 64]);
   });
 
-  it("applies a batch with nearly the most index entries", () => {
+  it("accepts a batch with 100,000 index entries, but not one with 150,000", () => {
     const node = withRows(0);
     node.index(...indexes);
     node.assign(2, "n1", []);
-    const job = node.exec(batchOf("all", indexedPuts(180).flatMap(stepsOf)));
-    assert.deepEqual([node.result(job)?.op, node.entries], ["write", 180 * 16 * 64]);
+    const outcomes = [100, 150].map((rows) => {
+      const puts = times(rows, (at) => write("put", `k${rows}-${at}`, indexedRow, ""));
+      const job = node.exec(batchOf(`r${rows}`, puts.flatMap(stepsOf)));
+      advance(node, () => node.result(job) !== undefined);
+      return node.result(job)?.op;
+    });
+    assert.deepEqual([outcomes, node.entries], [["write", "fault"], 100 * 16 * 64]);
+  });
+
+  it("applies a record with more index entries than a call can have arguments", () => {
+    const { n1, n2 } = servingAlone();
+    n2.index(...indexes);
+    n2.assign(1, "n1", ["n1"]);
+    n2.pass(100);
+    n1.exec(...indexedPuts(180));
+    n2.tail();
+    assert.equal(n2.entries, 180 * 16 * 64);
   });
 
   it("does not count the index entries that a batch leaves unchanged", () => {
@@ -197,7 +212,7 @@ describe("shard: bounded work", function () {
     node.index(...indexes);
     node.assign(2, "n1", []);
     const seen = new Set<number>();
-    for (let ms = 0; ms < 2000 && !seen.has(30 * 16 * 64); ms++) {
+    for (let ms = 0; ms < 2000 && node.indexFaults()?.length !== 0; ms++) {
       node.pass(1);
       node.sync();
       seen.add(node.entries);
