@@ -9,14 +9,23 @@ import type { BodyOf } from "../../../src/protocol/operations.js";
 import type { GrowthPlan, GrowthState } from "../../client/growth.js";
 import type { EngineAccess } from "../../nats-server/access.js";
 import { loadCredentials, writePrivate } from "../../nats-server/credentials.js";
-import { type Layout, removeStores } from "../../nats-server/layout.js";
+import { type Layout, localServersOf, removeStores } from "../../nats-server/layout.js";
 import { changeFacts } from "../data-dir.js";
 import type { ClusterWatcher } from "../servers.js";
 import type { Site } from "../site.js";
 import { messageOf, replicateAll, unwrap, withAccounts } from "./accounts.js";
 import { folderKeyOf, type JoinFile, joinFileIn } from "./join-file.js";
 import { clusterError, layoutFor, machineError } from "./preconditions.js";
-import { estimatedPauseMs, type Survey, singleCopyWarnings, streamBytes, survey, unspread } from "./survey.js";
+import { storedCopies } from "./stored.js";
+import {
+  estimatedPauseMs,
+  type Survey,
+  singleCopyWarnings,
+  streamBytes,
+  survey,
+  unspread,
+  unstored,
+} from "./survey.js";
 import { Switch } from "./switch.js";
 
 /** Everything but the site. */
@@ -44,6 +53,7 @@ export class Growth {
   private attempt: Attempt | undefined;
   private last: Promise<unknown> = Promise.resolve();
   private waitsFor = "";
+  private readonly firstSeqs = new Map<string, number>();
   private failure: string | undefined;
   private pausedMs: number | undefined;
   /** Requests are rejected before the start has finished, during the pause, and after `close`. */
@@ -236,10 +246,14 @@ export class Growth {
     if (this.failure !== undefined) return { phase: "failed", detail: this.failure };
     if (nextLayout !== undefined) return { phase: "preparing", detail: this.waitsFor };
     if (layout === undefined || access === undefined) return { phase: "none", detail: "" };
-    const detail = this.isOpen
-      ? await this.survey(access).then((found) => unspread(found, layout), messageOf)
-      : "the hosts are starting";
+    const detail = this.isOpen ? await this.remaining(access, layout).catch(messageOf) : "the hosts are starting";
     return { phase: detail === "" ? "done" : "spreading", detail, ...(this.pausedMs && { pausedMs: this.pausedMs }) };
+  }
+
+  private async remaining(access: EngineAccess, layout: Layout): Promise<string> {
+    const found = await this.survey(access);
+    const servers = layout.network?.machines.length ?? localServersOf(layout);
+    return unspread(found, layout) || unstored(found, await storedCopies(access, servers), this.firstSeqs);
   }
 
   /** A handover closes a fragment for a moment, which is no reason to reject a request. */

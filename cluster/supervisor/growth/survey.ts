@@ -11,6 +11,7 @@ import { askCluster } from "../../runtime/ask-cluster.js";
 import { type Inbox, openInbox } from "../../runtime/inbox.js";
 import { numberOf } from "../../runtime/jetstream.js";
 import type { Accounts } from "./accounts.js";
+import type { StoredCopy } from "./stored.js";
 
 const callMs = 5000;
 /** Stopping the hosts, restarting the receiver and electing the streams' leaders. */
@@ -102,6 +103,20 @@ export function unspread({ streams, nodes, fragments }: Survey, { network }: Lay
     return new Set(held).size < Math.min(wanted, severalServers);
   });
   return crowded.length > 0 ? `${crowded.length} fragments are not spread over the machines` : "";
+}
+
+/**
+ * Like `unspread`, for what the servers have stored. `firstSeqs` keeps where each stream ended when it was first seen
+ * here, because followers are always a little behind one that is being written.
+ */
+export function unstored({ streams }: Survey, copies: readonly StoredCopy[], firstSeqs: Map<string, number>): string {
+  const behind = streams.filter((info) => {
+    const { name, lastSeq } = placementOf(info, "");
+    const needed = Math.min(lastSeq, firstSeqs.get(name) ?? lastSeq);
+    firstSeqs.set(name, needed);
+    return copies.filter((copy) => copy.stream === name && copy.lastSeq >= needed).length < severalServers;
+  });
+  return behind.length > 0 ? `${behind.length} streams do not have ${severalServers} complete copies` : "";
 }
 
 export function singleCopyWarnings({ fragments }: Survey): readonly string[] {

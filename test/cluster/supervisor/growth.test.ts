@@ -7,7 +7,7 @@ import { type FolderFacts, openDataDir } from "../../../cluster/supervisor/data-
 import { readJoinFile } from "../../../cluster/supervisor/growth/join-file.js";
 import { joinCluster } from "../../../cluster/supervisor/growth/joining.js";
 import { clusterError, layoutFor } from "../../../cluster/supervisor/growth/preconditions.js";
-import { estimatedPauseMs, type Survey, unspread } from "../../../cluster/supervisor/growth/survey.js";
+import { estimatedPauseMs, type Survey, unspread, unstored } from "../../../cluster/supervisor/growth/survey.js";
 import { storeNodeCount, withStoredNodeCount } from "../../../cluster/supervisor/node-count.js";
 import { decodeOptions, optionsIn } from "../../../cluster/supervisor/options.js";
 import { idOf } from "../../../cluster/supervisor/plans.js";
@@ -76,6 +76,18 @@ describe("the layout of a growing cluster", () => {
     assert.equal(unspread(surveyOf(["n1", "west-n1", "north-n1"]), grown), "");
     assert.match(unspread(surveyOf(["n1", "west-n1", "north-n1"], 1), grown), /1 streams/);
     assert.match(unspread(surveyOf(["n1", "n2", "north-n1"]), grown), /1 fragments/);
+  });
+
+  it("is reached only when three servers have stored what each stream had, whatever its leader reports", () => {
+    const firstSeqs = new Map<string, number>();
+    const remaining = (last_seq: number, stored: readonly number[]): string => {
+      const streams = [{ config: { name: "S" }, state: { last_seq } }];
+      const copies = stored.map((lastSeq) => ({ stream: "S", lastSeq }));
+      return unstored({ ...surveyOf([]), streams }, copies, firstSeqs);
+    };
+    assert.match(remaining(100, [100, 37, 100]), /1 streams/);
+    assert.match(remaining(110, [110, 110]), /1 streams/);
+    assert.equal(remaining(120, [120, 118, 119]), "");
   });
 
   it("takes longer to reach with more messages of the same total size, and after a slow start", () => {
