@@ -74,19 +74,24 @@ export class DemandMeter {
     this.observedMs += spanMs;
     this.recent.push(latest);
     while (sumOf(this.recent.slice(1), "spanMs") >= stepMs) this.recent.shift();
-    const sinceStep = [[latest], this.recent].find((intervals) => this.isStep(intervals));
+    // Rejections are counted a second or more late, so an interval that has some may have those of the one before.
+    const isLate = cells.some(({ unservedWork }) => unservedWork > 0);
+    const sinceStep = (isLate ? [this.recent] : [[latest], this.recent]).find((intervals) => this.isStep(intervals));
     if (sinceStep !== undefined) this.decay(0);
     for (const interval of sinceStep ?? [latest]) this.add(interval);
-    if (sinceStep?.length === 1) this.recent = sinceStep;
+    if (sinceStep !== undefined) this.recent = [];
     return this.demand();
   }
 
   private isStep(intervals: readonly Interval[]): boolean {
     const expectedShare = sumOf(intervals, "spanMs") / (1000 * this.seconds);
     const change = Math.abs(Math.log(sumOf(intervals, "work") / (expectedShare * this.localWork)));
-    const chance = stepDeviations / Math.sqrt(Math.max(sumOf(intervals, "count"), expectedShare * this.count));
+    const [count, expected] = [sumOf(intervals, "count"), expectedShare * this.count];
+    // The square root of a number of random arrivals has a standard deviation of a half.
+    const byCount = 2 * Math.abs(Math.sqrt(count) - Math.sqrt(expected));
     // Work that starts or stops has an infinite change, which a few requests do not prove.
-    return Math.min(change, Math.log(2 * stepFactor)) > Math.max(Math.log(stepFactor), chance);
+    const byWork = Math.min(change, Math.log(2 * stepFactor)) * Math.sqrt(Math.max(count, expected));
+    return change > Math.log(stepFactor) && Math.max(byCount, byWork) > stepDeviations;
   }
 
   private add({ cells, spanMs, copies, work: localWork, count }: Interval): void {

@@ -67,6 +67,33 @@ describe("work accounting", () => {
     assert.ok((rates.at(-1) ?? 20) < 10, `${rates.at(-1)}`);
   });
 
+  it("follows the start of a small load on a fragment that was nearly idle", () => {
+    const [meter, counter] = [new DemandMeter(), createCounter()];
+    const rates = [1, ...Array(20).fill(0), 8].map((count) => {
+      for (let left = count; left > 0; left--) addTo(counter.cell(16, 1, "shop"), get, 0, 0, 1);
+      return meter.note(counter.take(), 2000, 1).qps;
+    });
+    assert.equal(rates.at(-1), 4);
+  });
+
+  it("spreads rejections that were counted late over the seconds in which they happened", () => {
+    const [meter, counter] = [new DemandMeter(), createCounter()];
+    const seconds = [
+      [50, 0],
+      [50, 0],
+      [200, 0],
+      [200, 0],
+      [200, 800],
+      [200, 400],
+    ] as const;
+    const rates = seconds.map(([served, unserved]) => {
+      for (let left = served; left > 0; left--) addTo(counter.cell(16, 1, "shop"), get, 0, 0, 1);
+      addUnserved(counter.cell(16, 1, "shop"), get, unserved, unserved);
+      return meter.note(counter.take(), 1000, 1).qps;
+    });
+    for (const rate of rates.slice(-2)) assert.ok(Math.abs(rate - 600) < 10, `${rates}`);
+  });
+
   it("does not let one expensive query reprice a forecast", () => {
     assert.ok(updatePrice(updatePrice(undefined, 5000, 5000, 1000), 1, 100, 1000).workPerQuery < 1.1);
   });
