@@ -19,7 +19,7 @@ import {
 import { fault } from "../../src/kernel/fault.js";
 import { rejected } from "../../src/kernel/rejected.js";
 import type { Tickets } from "../../src/kernel/tickets.js";
-import { differsFrom, thinned } from "../../src/load/key-shares.js";
+import { differsFrom, mixed, thinned } from "../../src/load/key-shares.js";
 import { type KeyLoad, minSamples, type RatedKeys } from "../../src/load/keys.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import {
@@ -34,6 +34,8 @@ import type { PositionRange } from "../../src/table/table.js";
 const maxJobs = 64;
 /** The keys of an earlier peak describe a future one better if it had this many times the present load. */
 const peakRatio = 3;
+/** Fewer sampled requests show no skew. */
+const minCompared = 8;
 
 type Replicas = ReadonlyMap<FragmentId, { readonly prefix: number }>;
 
@@ -70,7 +72,8 @@ export class Surveyor {
     if (prefix === undefined || this.queue.length >= maxJobs)
       return reply(from, { fault: fault("UNAVAILABLE", `fragment ${fragment} cannot be surveyed here now`) });
     const sampled = sampledKeys(this.keyLoads.get(fragment), request.value, nowMs);
-    if (sampled !== undefined && sampled.keys.length >= minKeys && !readsRows) return answer(from, sampled);
+    if (sampled !== undefined && sampled.keys.length >= Math.max(minKeys, minSamples) && !readsRows)
+      return answer(from, sampled);
     const left = ranges.map(({ from: start, to }) => ({ from: start, to }));
     this.queue.push({ from, prefix, untilMs: nowMs + withinMs, sampled, ranges: left, keys: [], stride: 1, rows: 0 });
     return this.loading === undefined ? this.loadNext(nowMs) : none;
@@ -128,7 +131,7 @@ function sampledKeys(load: KeyLoad | undefined, request: SurveyRequest, nowMs: n
   const ranges = request.ranges.map(({ from, to }) => ({ from, to }));
   const within = ({ keys, perSecond }: RatedKeys): RatedKeys | undefined => {
     const own = keys.filter((key) => rangeAround(ranges, key) !== undefined).sort(compareBytes);
-    return own.length < minSamples ? undefined : { keys: own, perSecond: (perSecond * own.length) / keys.length };
+    return own.length < minCompared ? undefined : { keys: own, perSecond: (perSecond * own.length) / keys.length };
   };
   const lasting = load.lasting(nowMs);
   const latest = within(request.isPresent ? { keys: load.sample(), perSecond: Infinity } : lasting.latest);
@@ -141,7 +144,7 @@ function sampledKeys(load: KeyLoad | undefined, request: SurveyRequest, nowMs: n
 /** Rows are preferred to a sample that agrees with them, because they have no sampling error. */
 function surveyOf({ sampled, keys, rows }: Job): Survey {
   return sampled !== undefined && differsFrom(sampled.keys, keys)
-    ? { ...sampled, rows }
+    ? { ...sampled, keys: mixed(sampled.keys, keys, maxSurveyKeys), rows }
     : { keys, source: "rows", rows };
 }
 

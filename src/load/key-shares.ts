@@ -2,24 +2,36 @@
 
 import { type Bytes, compareBytes } from "../kernel/bytes.js";
 
-/** The Kolmogorov-Smirnov distance that chance exceeds once in ten times, for one sample. */
-const chanceDistance = 1.22;
+/** The value of Kuiper's statistic that chance exceeds once in ten times, for one sample. */
+const chanceDistance = 1.62;
+/** The rows count as this many sampled requests. */
+const rowsWeight = 8;
 
 /** Up to `count` keys at equal distances. */
 export function thinned(sorted: readonly Bytes[], count: number): readonly Bytes[] {
-  if (sorted.length <= count) return sorted;
+  return sorted.length <= count ? sorted : resampled(sorted, count);
+}
+
+function resampled(sorted: readonly Bytes[], count: number): Bytes[] {
   return Array.from({ length: count }, (_, at) => sorted[Math.floor((at * sorted.length) / count)] ?? []).flat();
 }
 
-/** Whether a random `sample` is distributed differently from `exact`, by more than chance. */
+/** `count` keys from a sample and from the rows. A small sample misses most keys, which still have some load. */
+export function mixed(sample: readonly Bytes[], rows: readonly Bytes[], count: number): Bytes[] {
+  const own = rows.length === 0 ? count : Math.round((count * sample.length) / (sample.length + rowsWeight));
+  return [...resampled(sample, own), ...resampled(rows, count - own)].sort(compareBytes);
+}
+
+/** Whether a random `sample` has more of its keys in some range than `exact` has, by more than chance. */
 export function differsFrom(sample: readonly Bytes[], exact: readonly Bytes[]): boolean {
-  let [below, distance] = [0, 0];
+  let [below, behind, ahead] = [0, 0, 0];
   for (const [at, key] of sample.entries()) {
     while (below < exact.length && compareBytes(exact[below] ?? key, key) < 0) below++;
     const [low, high] = [below / exact.length, (below + 1) / exact.length];
-    distance = Math.max(distance, low - at / sample.length, (at + 1) / sample.length - high);
+    behind = Math.max(behind, low - at / sample.length);
+    ahead = Math.max(ahead, (at + 1) / sample.length - high);
   }
-  return exact.length === 0 || distance > chanceDistance / Math.sqrt(sample.length);
+  return exact.length === 0 || behind + ahead > chanceDistance / Math.sqrt(sample.length);
 }
 
 export interface Piece {
@@ -61,15 +73,24 @@ export function piecesOf(sorted: readonly Bytes[], count: number, cutBefore: (ke
 
 /**
  * Each part's share of a load, from its `prior` weight and from the requests that were `counted` on it. The counts
- * matter only as far as they differ from the prior by more than a standard deviation (a James-Stein estimate).
+ * matter only as far as they differ from the prior by more than a standard deviation (a James-Stein estimate). A part
+ * without a count keeps its share.
  */
-export function blendedShares(prior: readonly number[], counted: readonly number[]): number[] {
+export function blendedShares(prior: readonly number[], counted: readonly (number | undefined)[]): number[] {
   const sumOf = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0);
-  const [weight, requests, freedom] = [sumOf(prior), sumOf(counted), prior.length - 1];
-  const expected = prior.map((one) => (weight > 0 ? one / weight : 1 / prior.length));
+  const weight = sumOf(prior);
+  const shares = prior.map((one) => (weight > 0 ? one / weight : 1 / prior.length));
+  const known = shares.flatMap((share, at) => (counted[at] === undefined ? [] : { share, count: counted[at] }));
+  const [knownShare, requests] = [sumOf(known.map(({ share }) => share)), sumOf(known.map(({ count }) => count))];
+  if (knownShare === 0 || requests === 0) return shares;
+  const expectedOf = (share: number): number => (share / knownShare) * requests;
   const chiSquare = sumOf(
-    expected.map((share, at) => ((counted[at] ?? 0) - share * requests) ** 2 / Math.max(1, share * requests)),
+    known.map(({ share, count }) => (count - expectedOf(share)) ** 2 / Math.max(1, expectedOf(share))),
   );
+  const freedom = known.length - 1;
   const trust = chiSquare > 0 ? Math.max(0, 1 - (freedom + Math.sqrt(2 * freedom)) / chiSquare) : 0;
-  return expected.map((share, at) => (1 - trust) * share + (trust * (counted[at] ?? 0)) / (requests || 1));
+  return shares.map((share, at) => {
+    const count = counted[at];
+    return count === undefined ? share : (1 - trust) * share + (trust * knownShare * count) / requests;
+  });
 }

@@ -12,6 +12,8 @@ import { Search } from "./search.js";
 
 /** The largest load of a piece, as a share of an average node's capacity, in the order in which they are tried. */
 const pieceShares = [0.4, 0.25, 0.15];
+/** Where declared load will fall is a guess, and a wrong one costs less with smaller pieces. */
+const declaredPieceShare = 0.25;
 /** A fragment is cut only if it exceeds a piece by this factor, so that a piece is not cut again for noise. */
 const minOversize = 1.25;
 /** Smaller pieces must remove this share of the remaining cost. */
@@ -104,7 +106,10 @@ function minPieceShare({ objective: { model } }: Search, { node, worst, utilizat
   return model.open.some(mayShed) ? 0 : medium;
 }
 
-function piecesOf(model: LoadModel, part: Part, { worst }: Need, pieceShare: number): number {
+function piecesOf(model: LoadModel, part: Part, { worst }: Need, maxShare: number): number {
+  const isGuess =
+    model.periods[worst]?.kind === "declared" && model.meanOf(part, worst) > 2 * model.meanOf(part, present);
+  const pieceShare = isGuess ? Math.min(maxShare, declaredPieceShare) : maxShare;
   const capacity = model.open.reduce((sum, node) => sum + model.capacityOf(node), 0) / model.open.length;
   // In an overloaded cluster, pieces only have to be small beside a node's load.
   const size = pieceShare * capacity * Math.max(1, model.meanUtilizations[worst] ?? 0);

@@ -71,7 +71,7 @@ export class Cutter {
 
   constructor(private readonly surveys: Surveys) {}
 
-  start(fragment: FragmentView, order: CutOrder, nowMs: number): void {
+  start(fragment: FragmentView, order: CutOrder, nowMs: number): PendingSurvey {
     const { isPresent, readsRows, positions } = order;
     const keys = positions.filter((position) => contains(fragment, position)).sort(compareBytes);
     // A few keys may be partition keys, whose rows can be divided.
@@ -82,6 +82,7 @@ export class Cutter {
         ? { result: { keys, source: "requests" }, untilMs: nowMs }
         : this.surveys.start(fragment, { isPresent, readsRows, ranges, minKeys: keysPerPiece * order.pieces }, nowMs);
     this.cuts.add({ fragment: { ...fragment }, order, survey, startedMs: nowMs, pieces: undefined, left: 0 });
+    return survey;
   }
 
   /** When the cut of the fragment began, if one is running. */

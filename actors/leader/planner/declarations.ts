@@ -12,7 +12,7 @@ import {
   tenantOfProfile,
   windowsOf,
 } from "../../../src/forecast/profile.js";
-import { covers, overlapsAny, sameRange } from "../../../src/fragment/range.js";
+import { contains, covers, overlapsAny, sameRange } from "../../../src/fragment/range.js";
 import type { Bytes } from "../../../src/kernel/bytes.js";
 import type { Context } from "../../../src/kernel/context.js";
 import type { Hash } from "../../../src/kernel/hash.js";
@@ -37,6 +37,8 @@ export interface DeclaredPart {
   /** Where in the table it falls, if the profile says so. */
   readonly ranges: readonly PositionRange[] | undefined;
   readonly positions: readonly Bytes[];
+  /** The fragment's claim on the load before any measurement, in rows. */
+  readonly weight: number;
 }
 
 export interface Declaration {
@@ -57,6 +59,13 @@ interface RowCount {
   readonly earlierShare: number | undefined;
 }
 
+/** The survey by which a fragment was cut for a profile, and the fragment's weight then. */
+interface CutSurvey {
+  readonly fragment: Pick<FragmentView, "table" | "from" | "to">;
+  readonly survey: PendingSurvey;
+  readonly weight: number;
+}
+
 interface Known {
   windows: readonly ProfileWindow[];
   /** When the windows are listed again. */
@@ -64,11 +73,14 @@ interface Known {
   /** By table, the group's queries per second before the current or next window. */
   readonly usual: Map<string, number>;
   readonly counts: Map<FragmentId, RowCount>;
+  /** Oldest first. */
+  readonly cuts: CutSurvey[];
 }
 
 /** Copies for a large tenant may need hours, so windows are planned for this many horizons ahead. */
 const reachHorizons = 24;
 const maxWindows = 64;
+const maxCuts = 64;
 /** A tenant's rows are counted again when the fragment's have changed by this share. */
 const recountShare = 0.25;
 
@@ -89,6 +101,12 @@ export class Declarations {
     );
   }
 
+  /** The pieces keep the shares that the survey gave them, however many rows they have. */
+  noteCut({ profile, parts }: Declaration, { id, table, from, to }: FragmentView, survey: PendingSurvey): void {
+    const { cuts = [] } = this.known.get(profile.name) ?? {};
+    if (cuts.length < maxCuts) cuts.push({ fragment: { table, from, to }, survey, weight: parts.get(id)?.weight ?? 0 });
+  }
+
   /** The profiles that have a window within the planner's reach. */
   upcoming(round: DeclarationRound, profiles: readonly Profile[], horizonMs: number): Declaration[] {
     const { wallMs } = round.context;
@@ -97,7 +115,7 @@ export class Declarations {
     return profiles.flatMap((profile) => {
       let known = this.known.get(profile.name);
       if (known?.profile !== profile) {
-        known = { profile, windows: [], untilMs: -Infinity, usual: new Map(), counts: new Map() };
+        known = { profile, windows: [], untilMs: -Infinity, usual: new Map(), counts: new Map(), cuts: [] };
         this.known.set(profile.name, known);
       }
       if (wallMs >= known.untilMs || wallMs < known.untilMs - horizonMs) {
@@ -112,8 +130,8 @@ export class Declarations {
   /** For a window that may be far ahead, of a profile that need not be stored. Asks no node. */
   assumed(round: DeclarationRound, profile: Profile, window: ProfileWindow): Declaration {
     const known = this.known.get(profile.name);
-    const { usual = [], counts = [] } = known?.profile.group === profile.group ? known : {};
-    const copy = { windows: [window], untilMs: 0, usual: new Map(usual), counts: new Map(counts) };
+    const { usual = [], counts = [], cuts = [] } = known?.profile.group === profile.group ? known : {};
+    const copy = { windows: [window], untilMs: 0, usual: new Map(usual), counts: new Map(counts), cuts };
     return declarationOf(round, profile, copy, false);
   }
 }
@@ -175,38 +193,57 @@ function partsIn(
     .flatMap((id) => view.fragments.get(id) ?? [])
     .filter((fragment) => ranges === undefined || overlapsAny(ranges, fragment));
   const demands = fragments.map(({ id }) => state.planner.demands.get(id));
-  const ratesOf = (rate: "usualQps" | "ownQps"): number[] =>
+  // A small tenant is counted in its client group, so its rate beside other load is unknown.
+  const ratesOf = (rate: "usualQps" | "ownQps"): (number | undefined)[] =>
     demands.map((demand) => {
-      const own =
-        profile.group === everyGroup ? [...(demand?.groups.values() ?? [])] : [demand?.groups.get(profile.group)];
-      return own.reduce((sum: number, one) => sum + (one?.[rate] ?? 0), 0);
+      const all = [...(demand?.groups.values() ?? [])];
+      if (profile.group === everyGroup) return all.reduce((sum, one) => sum + one[rate], 0);
+      return (
+        demand?.groups.get(profile.group)?.[rate] ??
+        (ranges !== undefined && all.some(({ qps }) => qps > 0) ? undefined : 0)
+      );
     });
   // A fragment that has not been measured yet would seem idle.
-  const countsOf = (rate: "usualQps" | "ownQps", period: "seconds" | "ownSeconds"): number[] => {
+  const countsOf = (rate: "usualQps" | "ownQps", period: "seconds" | "ownSeconds"): (number | undefined)[] => {
     const seconds = Math.min(...demands.map((one) => one?.[period] ?? 0));
-    return ratesOf(rate).map((qps) => qps * seconds);
+    return ratesOf(rate).map((qps) => qps && qps * seconds);
   };
-  const total = ratesOf("usualQps").reduce((sum, qps) => sum + qps, 0);
+  const total = ratesOf("usualQps").reduce((sum: number, qps) => sum + (qps ?? 0), 0);
   if ((known.windows[0]?.fromMs ?? 0) > context.wallMs) known.usual.set(name, total);
   else if (!known.usual.get(name)) known.usual.set(name, total / Math.max(1, profile.factor));
   const qps = isMultiplier(profile)
     ? (known.usual.get(name) ?? 0) * Math.max(0, profile.factor - 1)
     : rateOf(profile) / profile.targets.length;
   const byKeys = sharesOfKeys(view, table.id, positions);
-  const rowsOf = (fragment: FragmentView): number =>
-    fragments.length === 1 ? 1 : rowsIn(round, fragment, ranges, known.counts, mayAsk);
+  const weights = fragments.map((fragment) =>
+    fragments.length === 1
+      ? 1
+      : (surveyedWeight(known.cuts, fragment) ?? rowsIn(round, fragment, ranges, known.counts, mayAsk)),
+  );
   // The pieces of a cut by rows inherit even loads, which would hide the skew that they measure afterwards.
   const shares =
     positions.length > 0
       ? fragments.map(({ id }) => (byKeys.get(id) ?? 0) / positions.length)
-      : [countsOf("usualQps", "seconds"), countsOf("ownQps", "ownSeconds")].reduce(
+      : [countsOf("usualQps", "seconds"), countsOf("ownQps", "ownSeconds")].reduce<readonly number[]>(
           (prior, counts) => blendedShares(prior, counts),
-          fragments.map(rowsOf),
+          weights,
         );
   return fragments.flatMap(({ id }, at) => {
     const own = qps * (shares[at] ?? 0);
-    return own > 0 ? [[id, { qps: own, ranges, positions }] as const] : [];
+    return own > 0 ? [[id, { qps: own, ranges, positions, weight: weights[at] ?? 0 }] as const] : [];
   });
+}
+
+/** Undefined unless the fragment was cut from one whose requests differed from its rows. */
+function surveyedWeight(cuts: readonly CutSurvey[], fragment: FragmentView): number | undefined {
+  const around = cuts.flatMap(({ fragment: whole, survey: { result }, weight }) =>
+    typeof result === "object" && whole.table === fragment.table && covers(whole, fragment)
+      ? { ...result, weight }
+      : [],
+  );
+  const { keys = [], weight = 0 } = around.at(-1) ?? {};
+  if (keys.length === 0 || around.every(({ source }) => source === "rows")) return undefined;
+  return (weight * keys.filter((key) => contains(fragment, key)).length) / keys.length;
 }
 
 /** Until a fragment that may also hold other tenants has been surveyed, all its rows count. */

@@ -18,6 +18,7 @@ import { startOf } from "../moves/commands.js";
 import { mergeFragments, splitAt } from "../reshape.js";
 import type { LeaderState, Round } from "../state.js";
 import type { CutOrder } from "./cutter.js";
+import type { Declaration } from "./declarations.js";
 import { largestOn } from "./input.js";
 import { rangesOfGroup } from "./surveys.js";
 
@@ -66,9 +67,12 @@ function beginAction(state: LeaderState, draft: Draft, round: Round, action: Act
   const times = action.kind === "split" || action.kind === "merge" ? state.planner.cut : state.planner.begun;
   times.set(fragment.id, context.wallMs);
   switch (action.kind) {
-    case "split":
-      state.planner.cutter.start(fragment, cutOrderOf(state, round, fragment, action), context.nowMs);
+    case "split": {
+      const { declaration, ...order } = cutOrderOf(state, round, fragment, action);
+      const survey = state.planner.cutter.start(fragment, order, context.nowMs);
+      if (declaration !== undefined) state.planner.declarations.noteCut(declaration, fragment, survey);
       return;
+    }
     case "merge": {
       const table = view.tables.get(fragment.table)?.name ?? "";
       const request = {
@@ -150,16 +154,17 @@ function cutOrderOf(
   { model, policy, workload, declarations }: Round,
   { id, table }: FragmentView,
   { pieces = 2 }: Extract<Action, { kind: "split" }>,
-): CutOrder {
+): CutOrder & { readonly declaration?: Declaration | undefined } {
   const part = model.partOf(id);
   const [now, peak] = part === undefined ? [0, 0] : [model.meanOf(part, present), model.peakOf(part)];
   const isPresent = now > dominantShare * peak;
   const isSmall = (1000 * (part?.bytes ?? 0)) / policy.prices.copyBytesPerSecond <= quickSurveyMs;
   const order = { pieces, isPresent, readsRows: isSmall, ranges: undefined, positions: [] };
   const minLoad = dominantShare * (isPresent ? now : peak);
-  const declared = isPresent ? undefined : largestOn(declarations, id)?.parts.get(id);
+  const declaration = isPresent ? undefined : largestOn(declarations, id);
+  const declared = declaration?.parts.get(id);
   if (declared !== undefined && declared.load > minLoad)
-    return { ...order, ranges: declared.ranges, positions: declared.positions };
+    return { ...order, ranges: declared.ranges, positions: declared.positions, declaration };
   const measured = [...(planner.demands.get(id)?.groups ?? [])].map(([group, { qps }]) => ({ group, qps }));
   const forecast = [...planner.slotMs.keys()]
     .flatMap((horizon) => (isPresent ? [] : planner.forecastCache.of([id], horizon)))

@@ -175,14 +175,17 @@ function sharesOf(round: InputRound, id: FragmentId): Pick<PlanFragment, "spread
   const [mix, demand] = [state.planner.mixes.get(id), state.planner.demands.get(id)];
   const measured = demand?.work && (workload.isMeasured || mix === undefined) ? demand : undefined;
   const spreadShare = measured?.spreadShare ?? mix?.spread;
-  const followerShare = measured?.followerShare ?? (mix && mix.writes * policy.applyShare);
+  // A configured capacity limits only the queries that a node serves.
+  const followerShare = workload.isMeasured ? (measured?.followerShare ?? (mix && mix.writes * policy.applyShare)) : 0;
   const { writeShare, parts } = largestOn(declarations, id) ?? {};
   if (writeShare === undefined) return { spreadShare, followerShare };
   const load = parts?.get(id)?.load ?? 0;
   const declared = load / (load + (workload.load(id) ?? 0));
   return {
     spreadShare: (spreadShare ?? 0) * (1 - declared * writeShare),
-    followerShare: (1 - declared) * (followerShare ?? 0) + declared * writeShare * policy.applyShare,
+    followerShare: workload.isMeasured
+      ? (1 - declared) * (followerShare ?? 0) + declared * writeShare * policy.applyShare
+      : 0,
   };
 }
 

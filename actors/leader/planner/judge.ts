@@ -9,6 +9,7 @@ import { nodesAfterMove } from "../../../src/placement/layout.js";
 import type { Action } from "../../../src/plan/action.js";
 import { LoadModel } from "../../../src/plan/load-model.js";
 import { countGain, Objective } from "../../../src/plan/objective.js";
+import { peakKeptMs } from "../../../src/plan/peaks.js";
 import { effectivePolicy } from "../policy-trial.js";
 import type { LeaderState, Round } from "../state.js";
 import { moveTuning } from "../tuning.js";
@@ -33,7 +34,10 @@ export function allows(state: LeaderState, view: ClusterView, step: CountStep, c
   const isPlanners = ({ by }: { readonly by: string }): boolean => by === requesters.load;
   // A new leader does not know yet what its predecessor has placed for.
   if (last === undefined) return isIdle || !(view.pastMoves.some(isPlanners) || view.pastReshapes.some(isPlanners));
-  const isCooling = context.wallMs - (begun.get(fragment.id) ?? -Infinity) < policy.coolDownMs;
+  // The need for which the fragment was moved may return with each peak.
+  const recurs = last.model.periods.some(({ kind }) => kind === "recurring");
+  const isCooling =
+    context.wallMs - (begun.get(fragment.id) ?? -Infinity) < (recurs ? peakKeptMs(policy) : policy.coolDownMs);
   if ((isCooling || isUnfinished(last) || last.model.isAtDeclaredPeak()) && !hasArrived(state, step.to, context.nowMs))
     return false;
   const { objective, part, next } = locate(state, last, view, step);

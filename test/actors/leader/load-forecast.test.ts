@@ -98,7 +98,7 @@ describe("the planner's load forecast", () => {
   it("adds declared load once, whether or not the forecast is trusted, and at its exact times", () => {
     const forecastCache = createForecastCache(100);
     const [fromMs, toMs] = [wallMs + 2.5 * slotMs, wallMs + 4 * slotMs];
-    const part = { qps: 500, load: 500, ranges: undefined, positions: [] };
+    const part = { qps: 500, load: 500, ranges: undefined, positions: [], weight: 1 };
     const profile = { name: "sale" } as Profile;
     const declarations = [{ profile, windows: [{ fromMs, toMs }], parts: new Map([[1, part]]), writeShare: 0 }];
     // The forecaster has added its own estimate to the third and fourth slot.

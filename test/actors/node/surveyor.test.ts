@@ -69,6 +69,15 @@ describe("a survey", () => {
     assert.deepEqual(survey().summary, ["requests", 500]);
   });
 
+  it("finds a skew in a few requests, and leaves the other rows a share", () => {
+    const { send, survey } = node();
+    send(0.25, 64, 2000, 2500);
+    const { source, keys } = survey();
+    const share = keys.filter((key) => rowOf(key) >= 2000 && rowOf(key) < 2500).length / keys.length;
+    assert.equal(source, "requests");
+    assert.ok(share > 0.6 && share < 0.8, `${share}`);
+  });
+
   it("answers for a present load from the latest seconds, without reading rows", () => {
     const { send, survey } = node();
     send(100, 120, 0, 1000);

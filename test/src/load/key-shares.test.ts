@@ -70,4 +70,10 @@ describe("sampled requests", () => {
     assert.deepEqual(blendedShares([0, 0], [0, 0]), [0.5, 0.5]);
     assert.ok((blendedShares([100, 300], [900, 100])[0] ?? 0) > 0.89);
   });
+
+  it("leave a part on which they were not counted its share", () => {
+    const [first, second = 0, third = 0] = blendedShares([100, 100, 200], [undefined, 900, 100]);
+    assert.equal(first, 0.25);
+    assert.ok(second > 0.66 && Math.abs(second + third - 0.75) < 1e-9, `${second} ${third}`);
+  });
 });
