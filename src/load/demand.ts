@@ -28,8 +28,10 @@ export type Demand = Immutable<z.output<typeof demandSchema>>;
 
 /** The time constant of the moving averages. They start again when the load changes by `stepFactor`. */
 const steadyMs = 30_000;
-/** Short intervals are also examined together over this period, because one alone has too few requests. */
-const stepMs = 2000;
+/** Short intervals are also examined together, for up to this period, because one alone has too few requests. */
+const stepMs = 10_000;
+/** Rejections are counted a second or more late, so a shorter period may have those of the time before it. */
+const minObservedMs = 2000;
 const stepFactor = 1.4;
 /** The change must also exceed this many standard deviations of random arrivals. */
 const stepDeviations = 4;
@@ -46,10 +48,6 @@ interface Interval {
   readonly count: number;
 }
 
-function sumOf(intervals: readonly Interval[], field: "spanMs" | "work" | "count"): number {
-  return intervals.reduce((sum, interval) => sum + interval[field], 0);
-}
-
 export class DemandMeter {
   private readonly groups = new Map<string, { queries: number; work: number; served: number; diskReads: number }>();
   private seconds = 0;
@@ -63,7 +61,7 @@ export class DemandMeter {
 
   /** Whether the meter has observed enough for a first report. */
   isReady(): boolean {
-    return this.observedMs >= stepMs || this.count >= minCount;
+    return this.observedMs >= minObservedMs || this.count >= minCount;
   }
 
   /** Records the fragment's load per client group in one interval. `copies` is the number of replicas serving reads. */
@@ -73,20 +71,28 @@ export class DemandMeter {
     const latest = { cells, spanMs: Math.max(1, spanMs), copies, work, count };
     this.observedMs += spanMs;
     this.recent.push(latest);
-    while (sumOf(this.recent.slice(1), "spanMs") >= stepMs) this.recent.shift();
-    // Rejections are counted a second or more late, so an interval that has some may have those of the one before.
-    const isLate = cells.some(({ unservedWork }) => unservedWork > 0);
-    const sinceStep = (isLate ? [this.recent] : [[latest], this.recent]).find((intervals) => this.isStep(intervals));
+    while (this.recent.reduce((sum, one, at) => sum + (at > 0 ? one.spanMs : 0), 0) >= stepMs) this.recent.shift();
+    const sinceStep = this.sinceStep(cells.some(({ unservedWork }) => unservedWork > 0) ? minObservedMs : 0);
     if (sinceStep !== undefined) this.decay(0);
     for (const interval of sinceStep ?? [latest]) this.add(interval);
     if (sinceStep !== undefined) this.recent = [];
     return this.demand();
   }
 
-  private isStep(intervals: readonly Interval[]): boolean {
-    const expectedShare = sumOf(intervals, "spanMs") / (1000 * this.seconds);
-    const change = Math.abs(Math.log(sumOf(intervals, "work") / (expectedShare * this.localWork)));
-    const [count, expected] = [sumOf(intervals, "count"), expectedShare * this.count];
+  /** The shortest run of the latest intervals, of at least `minMs` if there is one, in which the load has changed. */
+  private sinceStep(minMs: number): Interval[] | undefined {
+    const run = { spanMs: 0, work: 0, count: 0 };
+    for (let at = this.recent.length - 1; at >= 0; at--) {
+      for (const field of ["spanMs", "work", "count"] as const) run[field] += this.recent[at]?.[field] ?? 0;
+      if ((run.spanMs >= minMs || at === 0) && this.isStep(run)) return this.recent.slice(at);
+    }
+    return undefined;
+  }
+
+  private isStep({ spanMs, work, count }: Pick<Interval, "spanMs" | "work" | "count">): boolean {
+    const expectedShare = spanMs / (1000 * this.seconds);
+    const change = Math.abs(Math.log(work / (expectedShare * this.localWork)));
+    const expected = expectedShare * this.count;
     // The square root of a number of random arrivals has a standard deviation of a half.
     const byCount = 2 * Math.abs(Math.sqrt(count) - Math.sqrt(expected));
     // Work that starts or stops has an infinite change, which a few requests do not prove.

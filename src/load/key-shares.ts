@@ -71,26 +71,42 @@ export function piecesOf(sorted: readonly Bytes[], count: number, cutBefore: (ke
   });
 }
 
+/** A mean rate of requests. */
+export interface Observed {
+  readonly qps: number;
+  readonly seconds: number;
+}
+
 /**
- * Each part's share of a load, from its `prior` weight and from the requests that were `counted` on it. The counts
- * matter only as far as they differ from the prior by more than a standard deviation (a James-Stein estimate). A part
- * without a count keeps its share.
+ * Each part's share of a load, from its `prior` weight and from the requests that were `observed` on it. They matter
+ * only as far as they differ from the prior by more than a standard deviation (a James-Stein estimate), and less on a
+ * part that has been observed for a shorter time than the others.
  */
-export function blendedShares(prior: readonly number[], counted: readonly (number | undefined)[]): number[] {
+export function blendedShares(prior: readonly number[], observed: readonly Observed[]): number[] {
   const sumOf = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0);
   const weight = sumOf(prior);
-  const shares = prior.map((one) => (weight > 0 ? one / weight : 1 / prior.length));
-  const known = shares.flatMap((share, at) => (counted[at] === undefined ? [] : { share, count: counted[at] }));
-  const [knownShare, requests] = [sumOf(known.map(({ share }) => share)), sumOf(known.map(({ count }) => count))];
-  if (knownShare === 0 || requests === 0) return shares;
-  const expectedOf = (share: number): number => (share / knownShare) * requests;
+  const parts = observed.map((one, at) => ({
+    ...one,
+    share: weight > 0 ? (prior[at] ?? 0) / weight : 1 / prior.length,
+  }));
+  const known = parts.filter(({ seconds }) => seconds > 0);
+  // The rate of the whole load.
+  const total =
+    sumOf(known.map(({ qps, seconds }) => qps * seconds)) / sumOf(known.map(({ share, seconds }) => share * seconds));
+  if (!(total > 0 && total < Infinity)) return parts.map(({ share }) => share);
   const chiSquare = sumOf(
-    known.map(({ share, count }) => (count - expectedOf(share)) ** 2 / Math.max(1, expectedOf(share))),
+    known.map(
+      ({ qps, seconds, share }) => ((qps - share * total) * seconds) ** 2 / Math.max(1, share * total * seconds),
+    ),
   );
   const freedom = known.length - 1;
   const trust = chiSquare > 0 ? Math.max(0, 1 - (freedom + Math.sqrt(2 * freedom)) / chiSquare) : 0;
-  return shares.map((share, at) => {
-    const count = counted[at];
-    return count === undefined ? share : (1 - trust) * share + (trust * knownShare * count) / requests;
+  const maxSeconds = Math.max(...known.map(({ seconds }) => seconds));
+  const blended = parts.map(({ qps, seconds, share }) => {
+    const evidence = (trust * seconds) / maxSeconds;
+    const own = evidence > 0 ? evidence / (evidence + 1 - trust) : 0;
+    return (1 - own) * share + (own * qps) / total;
   });
+  const sum = sumOf(blended);
+  return blended.map((share) => share / sum);
 }

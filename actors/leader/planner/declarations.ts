@@ -19,13 +19,14 @@ import type { Hash } from "../../../src/kernel/hash.js";
 import { sharesOfKeys } from "../../../src/ledger/key-shares.js";
 import { tableNamed } from "../../../src/ledger/lookup.js";
 import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import { blendedShares } from "../../../src/load/key-shares.js";
+import { blendedShares, type Observed } from "../../../src/load/key-shares.js";
 import { isWrite, loadKinds } from "../../../src/load/kinds.js";
+import { isTenantGroup } from "../../../src/load/tenant-group.js";
 import { typicalWork } from "../../../src/load/work.js";
 import type { FragmentId } from "../../../src/names/subjects.js";
 import type { PositionRange } from "../../../src/table/table.js";
 import type { Sessions } from "../sessions.js";
-import type { Demands } from "./demands.js";
+import type { Demands, GroupDemand, KnownDemand } from "./demands.js";
 import { type PendingSurvey, rangesOfGroup, type Surveys } from "./surveys.js";
 import type { Workload } from "./workload.js";
 
@@ -193,22 +194,9 @@ function partsIn(
     .flatMap((id) => view.fragments.get(id) ?? [])
     .filter((fragment) => ranges === undefined || overlapsAny(ranges, fragment));
   const demands = fragments.map(({ id }) => state.planner.demands.get(id));
-  // A small tenant is counted in its client group, so its rate beside other load is unknown.
-  const ratesOf = (rate: "usualQps" | "ownQps"): (number | undefined)[] =>
-    demands.map((demand) => {
-      const all = [...(demand?.groups.values() ?? [])];
-      if (profile.group === everyGroup) return all.reduce((sum, one) => sum + one[rate], 0);
-      return (
-        demand?.groups.get(profile.group)?.[rate] ??
-        (ranges !== undefined && all.some(({ qps }) => qps > 0) ? undefined : 0)
-      );
-    });
-  // A fragment that has not been measured yet would seem idle.
-  const countsOf = (rate: "usualQps" | "ownQps", period: "seconds" | "ownSeconds"): (number | undefined)[] => {
-    const seconds = Math.min(...demands.map((one) => one?.[period] ?? 0));
-    return ratesOf(rate).map((qps) => qps && qps * seconds);
-  };
-  const total = ratesOf("usualQps").reduce((sum: number, qps) => sum + (qps ?? 0), 0);
+  const total = demands
+    .flatMap((demand) => groupsOf(demand, profile.group))
+    .reduce((sum, { usualQps }) => sum + usualQps, 0);
   if ((known.windows[0]?.fromMs ?? 0) > context.wallMs) known.usual.set(name, total);
   else if (!known.usual.get(name)) known.usual.set(name, total / Math.max(1, profile.factor));
   const qps = isMultiplier(profile)
@@ -220,18 +208,34 @@ function partsIn(
       ? 1
       : (surveyedWeight(known.cuts, fragment) ?? rowsIn(round, fragment, ranges, known.counts, mayAsk)),
   );
-  // The pieces of a cut by rows inherit even loads, which would hide the skew that they measure afterwards.
   const shares =
     positions.length > 0
       ? fragments.map(({ id }) => (byKeys.get(id) ?? 0) / positions.length)
-      : [countsOf("usualQps", "seconds"), countsOf("ownQps", "ownSeconds")].reduce<readonly number[]>(
-          (prior, counts) => blendedShares(prior, counts),
+      : blendedShares(
           weights,
+          demands.map((demand) => observedRate(demand, profile.group)),
         );
   return fragments.flatMap(({ id }, at) => {
     const own = qps * (shares[at] ?? 0);
     return own > 0 ? [[id, { qps: own, ranges, positions, weight: weights[at] ?? 0 }] as const] : [];
   });
+}
+
+function groupsOf(demand: KnownDemand | undefined, group: string): GroupDemand[] {
+  return [...(demand?.groups ?? [])].flatMap(([name, one]) => (group === everyGroup || name === group ? one : []));
+}
+
+/** The group's requests since the fragment's last split or merge. */
+function observedRate(demand: KnownDemand | undefined, group: string): Observed {
+  const own = groupsOf(demand, group);
+  const qps = own.reduce((sum, { ownQps }) => sum + ownQps, 0);
+  // A small tenant is counted in its client group, so its rate beside other load is unknown.
+  const mayHide = isTenantGroup(group) && (demand?.qps ?? 0) > 0 && own.every((one) => one.qps === 0);
+  if (demand === undefined || mayHide) return { qps, seconds: 0 };
+  return {
+    qps,
+    seconds: isTenantGroup(group) ? Math.min(own[0]?.ownSeconds ?? Infinity, demand.ownSeconds) : demand.ownSeconds,
+  };
 }
 
 /** Undefined unless the fragment was cut from one whose requests differed from its rows. */

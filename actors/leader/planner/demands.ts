@@ -13,8 +13,9 @@ export interface GroupDemand {
   readonly work: number;
   /** The mean rate of the last `KnownDemand.seconds`. */
   readonly usualQps: number;
-  /** The same for `KnownDemand.ownSeconds`, without the share that was assumed at a split. */
+  /** The same since the group was first reported, or since the last split or merge, whose shares were only assumed. */
   readonly ownQps: number;
+  readonly ownSeconds: number;
   /** An idle group keeps its price, because load may still be forecast for it. */
   readonly price: MeanPrice;
   /** The reads of a query that miss the cache. */
@@ -70,7 +71,10 @@ function updated(known: KnownDemand | undefined, report: Demand, elapsed: number
   const { groups: reported, to: _to, diskReads: misses, ...rates } = report;
   const seconds = Math.min(usualSeconds, known === undefined ? firstSeconds : known.seconds + elapsed);
   const ownSeconds = Math.min(seconds, (known?.ownSeconds ?? 0) + elapsed);
-  const [gain, ownGain] = [Math.min(1, elapsed / seconds), elapsed < ownSeconds ? elapsed / ownSeconds : 1];
+  const gain = Math.min(1, elapsed / seconds);
+  const ownSecondsOf = (one: GroupDemand | undefined): number => Math.min(ownSeconds, (one?.ownSeconds ?? 0) + elapsed);
+  const ownGainOf = (one: GroupDemand | undefined): number =>
+    elapsed < ownSecondsOf(one) ? elapsed / ownSecondsOf(one) : 1;
   const groups = new Map<string, GroupDemand>();
   for (const [group, one] of known?.groups ?? [])
     groups.set(group, {
@@ -78,7 +82,8 @@ function updated(known: KnownDemand | undefined, report: Demand, elapsed: number
       qps: 0,
       work: 0,
       usualQps: (1 - gain) * one.usualQps,
-      ownQps: (1 - ownGain) * one.ownQps,
+      ownQps: (1 - ownGainOf(one)) * one.ownQps,
+      ownSeconds: ownSecondsOf(one),
     });
   for (const [at, [group, qps, work]] of reported.entries()) {
     const before = groups.get(group);
@@ -91,8 +96,9 @@ function updated(known: KnownDemand | undefined, report: Demand, elapsed: number
     groups.delete(group);
     // A tenant may have been counted in its client group until now.
     const usualQps = before === undefined ? qps : before.usualQps + gain * qps;
-    const ownQps = before === undefined ? qps : before.ownQps + ownGain * qps;
-    groups.set(group, { qps, work, usualQps, ownQps, price, diskReads: misses?.[at] ?? 0 });
+    const earlier = known?.groups.get(group);
+    const own = { ownQps: (before?.ownQps ?? 0) + ownGainOf(earlier) * qps, ownSeconds: ownSecondsOf(earlier) };
+    groups.set(group, { qps, work, usualQps, ...own, price, diskReads: misses?.[at] ?? 0 });
   }
   return { ...rates, groups: new Map([...groups].slice(-maxGroups)), seconds, ownSeconds, reportedWork: rates.work };
 }

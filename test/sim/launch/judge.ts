@@ -8,9 +8,9 @@ import type { Sent } from "./traffic.js";
 const minServedShare = 0.99;
 /** A load that exceeds the cluster must still get as much service as one that fits. */
 const minOverloadedUtilization = 0.7;
-const maxNewFragmentsPerNode = 5;
+const maxNewFragmentsPerNode = 4;
 /** Demand is an average over 30 s at any scale, so it may reveal a full node only near the end of an event. */
-const maxLateSteps = 2;
+const maxLateSteps = 0;
 const minJudgedMs = 15_000;
 
 /** The share of requests sent since `fromMs` that were served. NaN if there were none. */

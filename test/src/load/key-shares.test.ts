@@ -64,16 +64,22 @@ describe("sampled requests", () => {
     assert.equal(differing(2), 200);
   });
 
+  const counted = (...counts: readonly number[]) => counts.map((count) => ({ qps: count / 10, seconds: 10 }));
+
   it("replace the shares by rows only as far as they differ by more than chance", () => {
-    assert.deepEqual(blendedShares([100, 300], [0, 0]), [0.25, 0.75]);
-    assert.deepEqual(blendedShares([100, 300], [31, 69]), [0.25, 0.75]);
-    assert.deepEqual(blendedShares([0, 0], [0, 0]), [0.5, 0.5]);
-    assert.ok((blendedShares([100, 300], [900, 100])[0] ?? 0) > 0.89);
+    assert.deepEqual(blendedShares([100, 300], counted(0, 0)), [0.25, 0.75]);
+    assert.deepEqual(blendedShares([100, 300], counted(31, 69)), [0.25, 0.75]);
+    assert.deepEqual(blendedShares([0, 0], counted(0, 0)), [0.5, 0.5]);
+    assert.ok((blendedShares([100, 300], counted(900, 100))[0] ?? 0) > 0.89);
   });
 
-  it("leave a part on which they were not counted its share", () => {
-    const [first, second = 0, third = 0] = blendedShares([100, 100, 200], [undefined, 900, 100]);
-    assert.equal(first, 0.25);
-    assert.ok(second > 0.66 && Math.abs(second + third - 0.75) < 1e-9, `${second} ${third}`);
+  it("leave a part that has not been observed its share", () => {
+    const [first = 0, second = 0] = blendedShares([100, 100, 200], [{ qps: 0, seconds: 0 }, ...counted(900, 100)]);
+    assert.ok(Math.abs(first - 0.25) < 1e-9 && second > 0.66, `${first} ${second}`);
+  });
+
+  it("do not take a first request for a high rate", () => {
+    const [first = 1] = blendedShares(Array(10).fill(1), [{ qps: 1, seconds: 1 }, ...counted(...Array(9).fill(1))]);
+    assert.ok(first < 0.11, `${first}`);
   });
 });
