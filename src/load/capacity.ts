@@ -205,9 +205,8 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
       const isBusy =
         pressure !== undefined &&
         (pressure.cpuUsed > pressure.cpuAvailable / 2 || pressure.disk?.exhaustedBy !== undefined);
-      share = slowdown.note(
-        isBusy ? { readMs: undefined, use: 0 } : { readMs: interval.readMs, use: load.qps / healthy().capacityQps },
-      );
+      const [use, spacingMs] = [load.qps / healthy().capacityQps, 1000 / (configured?.qps ?? Infinity)];
+      share = slowdown.note(isBusy ? { readMs: undefined, use: 0 } : { readMs: interval.readMs, use, spacingMs });
     },
   };
 }

@@ -7,6 +7,8 @@ export interface Interval {
   readonly readMs: number | undefined;
   /** Load as a fraction of the node's healthy capacity. */
   readonly use: number;
+  /** The time between two requests at a configured limit. Requests that arrive together wait for it at any load. */
+  readonly spacingMs?: number;
 }
 
 export interface Slowdown {
@@ -32,14 +34,14 @@ export function createSlowdown(): Slowdown {
   let share = 1;
   let slowIntervals = 0;
   return {
-    note({ readMs, use }) {
+    note({ readMs, use, spacingMs = 0 }) {
       if (use > busyUse) return share;
       if (readMs === undefined) {
         share = Math.min(1, share * probing);
         return share;
       }
       usual ??= readMs;
-      const toleratedMs = Math.max(usual * toleranceFactor, usual + toleranceMs);
+      const toleratedMs = Math.max(usual * toleranceFactor, usual + toleranceMs) + spacingMs;
       const allowed = Math.max(minShare, Math.min(1, toleratedMs / readMs));
       usual += (readMs - usual) * (readMs < usual ? gainDown : gainUp);
       slowIntervals = allowed < 1 ? slowIntervals + 1 : 0;

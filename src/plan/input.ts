@@ -82,6 +82,8 @@ export interface PlanInput {
   readonly mayCopy?: (fragment: FragmentId, from: NodeId | undefined, to: NodeId) => boolean;
   /** A join or drain is running or has just ended, which distorts the measured load and evens it out by itself. */
   readonly isResizing?: boolean;
+  /** A declared window has just ended, and the measurements may still show its load. */
+  readonly isAfterDeclaredPeak?: boolean;
   /** Bytes that the planner has begun to copy within the last `roundMs`. */
   readonly startedBytes?: number;
 }

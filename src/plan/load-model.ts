@@ -130,9 +130,11 @@ export class LoadModel {
 
   /** Whether load is declared for the present, in a cluster that is busy enough for evenness to count. */
   isAtDeclaredPeak(): boolean {
+    const { isAfterDeclaredPeak = false } = this.input;
     return this.periods.some(
       ({ kind, beginMs }, period) =>
-        kind === "declared" && beginMs <= 0 && (this.meanUtilizations[period] ?? 0) > this.policy.reactive.floorShare,
+        (kind === "declared" ? beginMs <= 0 : kind === "present" && isAfterDeclaredPeak) &&
+        (this.meanUtilizations[period] ?? 0) > this.policy.reactive.floorShare,
     );
   }
 

@@ -88,6 +88,9 @@ const recountShare = 0.25;
 export class Declarations {
   private readonly known = new Map<string, Known & { readonly profile: Profile }>();
 
+  /** When the last window that has ended did so. */
+  endedMs = -Infinity;
+
   /** Whether a profile has been added or replaced since the last call of `upcoming`. */
   hasNews(profiles: readonly Profile[]): boolean {
     return profiles.some((profile) => this.known.get(profile.name)?.profile !== profile);
@@ -112,6 +115,8 @@ export class Declarations {
   upcoming(round: DeclarationRound, profiles: readonly Profile[], horizonMs: number): Declaration[] {
     const { wallMs } = round.context;
     const names = new Set(profiles.map(({ name }) => name));
+    for (const { windows } of this.known.values())
+      for (const { toMs } of windows) if (toMs <= wallMs) this.endedMs = Math.max(this.endedMs, toMs);
     for (const name of this.known.keys()) if (!names.has(name)) this.known.delete(name);
     return profiles.flatMap((profile) => {
       let known = this.known.get(profile.name);

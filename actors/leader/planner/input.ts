@@ -25,7 +25,7 @@ import { buildLoadForecast, type LoadForecast, stepsAt } from "./load-forecast.j
 /** Time after an election for all nodes to report their replicas. */
 export const settledMs = 5000;
 /** The period over which demand is averaged. */
-const afterResizeMs = 30_000;
+const averagedMs = 30_000;
 const maxDeclaredWindows = 8;
 /** A fragment on which one partition has this share of the load is not worth splitting around it. */
 const dominantShare = 0.75;
@@ -71,6 +71,7 @@ export function inputOf(round: InputRound): { readonly input: PlanInput; readonl
       return fragment !== undefined && disks.fits(to, fragment, "planned", from);
     },
     isResizing: workload.isMeasured && !isSettled(round),
+    isAfterDeclaredPeak: Math.abs(wallMs - planner.declarations.endedMs) < Math.min(averagedMs, 3 * policy.roundMs),
     startedBytes: started.reduce((sum, { fragment }) => sum + bytesOf(state, view, fragment), 0),
   };
   return { input, loadForecast };
@@ -88,7 +89,7 @@ export function isSettled({
   context: { nowMs, wallMs },
 }: Pick<InputRound, "state" | "view" | "context">): boolean {
   const hasJustResized = view.pastMoves.some(
-    ({ cause, endedMs }) => (cause === "join" || cause === "drain") && wallMs - endedMs < afterResizeMs,
+    ({ cause, endedMs }) => (cause === "join" || cause === "drain") && wallMs - endedMs < averagedMs,
   );
   return !hasJustResized && !isResizing(view, (node) => nowMs - (sessions.get(node)?.sinceMs ?? -Infinity) < settledMs);
 }

@@ -60,8 +60,7 @@ describe("the judge of a launch", () => {
 
   it("fails steps under a steady load, repeated steps, shredding and damage", () => {
     assert.deepEqual(kindsOf({ steps: [stepAt(scenario.announceAtMs - 1)] }), ["steadiness"]);
-    assert.deepEqual(kindsOf({ steps: [1, 2].map((ms) => stepAt(scenario.endAtMs - ms)) }), []);
-    assert.deepEqual(kindsOf({ steps: [1, 2, 3].map((ms) => stepAt(scenario.endAtMs - ms)) }), ["steadiness"]);
+    assert.deepEqual(kindsOf({ steps: [stepAt(scenario.endAtMs - 1)] }), ["steadiness"]);
     assert.deepEqual(kindsOf({ repeated: ["a move"] }), ["oscillation"]);
     assert.deepEqual(kindsOf({ fragments: { before: 12, after: 216 } }), ["fragments"]);
     assert.deepEqual(kindsOf({ damage: ["a lost write"] }), ["damage"]);

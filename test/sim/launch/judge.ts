@@ -9,8 +9,6 @@ const minServedShare = 0.99;
 /** A load that exceeds the cluster must still get as much service as one that fits. */
 const minOverloadedUtilization = 0.7;
 const maxNewFragmentsPerNode = 4;
-/** Demand is an average over 30 s at any scale, so it may reveal a full node only near the end of an event. */
-const maxLateSteps = 0;
 const minJudgedMs = 15_000;
 
 /** The share of requests sent since `fromMs` that were served. NaN if there were none. */
@@ -82,9 +80,7 @@ function judgeSteadiness(scenario: Scenario, bound: Bound, outcome: Outcome): st
   return [
     ...atMost(0, "under the usual load", steadyAtMs, scenario.case === "unannounced" ? eventAtMs : announceAtMs),
     // The layout for an event that does not arrive may be undone, once.
-    ...(scenario.case === "absent"
-      ? []
-      : atMost(maxLateSteps, "after the event's load had settled", settledMs, endAtMs)),
+    ...(scenario.case === "absent" ? [] : atMost(0, "after the event's load had settled", settledMs, endAtMs)),
     ...repeated.slice(0, 1).map((what) => `oscillation: ${repeated.length} steps were repeated, such as ${what}`),
     ...(added > maxNewFragmentsPerNode * zones.length ? [`fragments: ${added} were added`] : []),
   ];

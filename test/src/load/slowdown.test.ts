@@ -37,6 +37,15 @@ describe("a node that is slower than its load explains", () => {
     for (const readMs of [0, 0.01, 2, 5, 8, 9]) strictEqual(fast.note({ readMs, use: 0.2 }), 1);
   });
 
+  it("is distinguished from one whose requests wait for their turn at a low configured limit", () => {
+    const shareWith = (spacingMs: number): number => {
+      const slowdown = createSlowdown();
+      return Math.min(...[1, 25, 25, 25].map((readMs) => slowdown.note({ readMs, use: 0.6, spacingMs })));
+    };
+    strictEqual(shareWith(50), 1);
+    ok(shareWith(0) < 0.5);
+  });
+
   it("reports between 10 % and 100 % of its capacity", () => {
     const interval = fc.record({
       readMs: fc.option(fc.double({ min: 0, max: 1e6, noNaN: true }), { nil: undefined }),
