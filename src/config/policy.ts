@@ -132,7 +132,7 @@ export const policySchema = lazily(() =>
     splits: z.boolean().default(true),
     readReplicas: z.boolean().default(true),
     mostReplicas: whole(1, 9).default(5),
-    /** Cost of a write on a follower relative to the primary. Used only where work is not measured. */
+    /** Cost of a write on a follower relative to the primary. Used only where work has not been measured yet. */
     applyShare: share(0, 1).default(0.3),
     budget: budget().prefault({}),
     prices: prices().prefault({}),

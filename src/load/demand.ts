@@ -58,10 +58,11 @@ export class DemandMeter {
   private applied = 0;
   private recent: Interval[] = [];
   private observedMs = 0;
+  private hasRejected = false;
 
   /** Whether the meter has observed enough for a first report. */
   isReady(): boolean {
-    return this.observedMs >= minObservedMs || this.count >= minCount;
+    return this.observedMs >= minObservedMs || (this.count >= minCount && !this.hasRejected);
   }
 
   /** Records the fragment's load per client group in one interval. `copies` is the number of replicas serving reads. */
@@ -72,19 +73,21 @@ export class DemandMeter {
     this.observedMs += spanMs;
     this.recent.push(latest);
     while (this.recent.reduce((sum, one, at) => sum + (at > 0 ? one.spanMs : 0), 0) >= stepMs) this.recent.shift();
-    const sinceStep = this.sinceStep(cells.some(({ unservedWork }) => unservedWork > 0) ? minObservedMs : 0);
+    const isRejecting = cells.some(({ unservedWork }) => unservedWork > 0);
+    this.hasRejected ||= isRejecting;
+    const sinceStep = this.sinceStep(isRejecting ? minObservedMs : 0);
     if (sinceStep !== undefined) this.decay(0);
     for (const interval of sinceStep ?? [latest]) this.add(interval);
     if (sinceStep !== undefined) this.recent = [];
     return this.demand();
   }
 
-  /** The shortest run of the latest intervals, of at least `minMs` if there is one, in which the load has changed. */
+  /** The shortest run of the latest intervals, of at least `minMs`, in which the load has changed. */
   private sinceStep(minMs: number): Interval[] | undefined {
     const run = { spanMs: 0, work: 0, count: 0 };
     for (let at = this.recent.length - 1; at >= 0; at--) {
       for (const field of ["spanMs", "work", "count"] as const) run[field] += this.recent[at]?.[field] ?? 0;
-      if ((run.spanMs >= minMs || at === 0) && this.isStep(run)) return this.recent.slice(at);
+      if (run.spanMs >= minMs && this.isStep(run)) return this.recent.slice(at);
     }
     return undefined;
   }

@@ -30,6 +30,8 @@ export const noiseShare = 0.03;
 export const nearlyFullShare = 0.9;
 /** A node whose load is known to stay within this fraction of its limit also has room for unexpected bursts. */
 const burstSafeShare = 0.6;
+/** A recurring peak varies by this factor. */
+const familiarRatio = 1.2;
 
 export function needOf(objective: Objective, node: number, hasBegun: boolean): Need | undefined {
   const { model } = objective;
@@ -37,7 +39,11 @@ export function needOf(objective: Objective, node: number, hasBegun: boolean): N
   if (model.capacityOf(node) === 0) return undefined;
   const costs = objective.costsOf(node);
   const noise = model.noiseOn(node) / model.capacityOf(node);
-  const periods = model.periods.flatMap(({ kind }, period) => (kind === "past" || costs[period] === 0 ? [] : period));
+  const familiar = familiarUtilization(model, node);
+  const periods = model.periods.flatMap(({ kind }, period) => {
+    const isFamiliar = (kind === "present" || kind === "forecast") && model.utilization(node, period) < familiar;
+    return kind === "past" || isFamiliar || costs[period] === 0 ? [] : period;
+  });
   const full = periods.filter(
     (period) => model.risk(node, period, model.limitIn(period) + noise) > (hasBegun ? calmShare * risk : risk),
   );
@@ -63,6 +69,20 @@ export function needOf(objective: Objective, node: number, hasBegun: boolean): N
   };
 }
 
+/**
+ * The utilization up to which a sample or a forecast only repeats a recurring peak that the node can serve. The average
+ * of that peak is more precise than either.
+ */
+function familiarUtilization(model: LoadModel, node: number): number {
+  const peaks = model.periods.flatMap(({ kind }, period) =>
+    kind === "recurring" ? model.utilization(node, period) : [],
+  );
+  const [known, capacity] = [Math.max(0, ...peaks), model.capacityOf(node)];
+  if (known === 0 || known > model.policy.fullShare || model.nodes[node]?.isSaturated === true) return 0;
+  const arrivals = (2 * Math.sqrt((known * capacity * 1000) / model.policy.roundMs)) / capacity;
+  return Math.min(1, familiarRatio * known + arrivals);
+}
+
 /** The utilization halfway between full and shedding, at which queues already miss the latency objective. */
 export function nearlyShedding(model: LoadModel, node: number): number {
   return (1 + model.policy.fullShare) / 2 + model.noiseOn(node) / model.capacityOf(node);
@@ -80,11 +100,7 @@ function isUneven(objective: Objective, node: number, period: number, hasBegun: 
   // A recurring peak is known only from samples, so it would be evened out anew after each.
   if (model.periods[period]?.kind === "recurring") return own > nearlyFullShare * model.limitIn(period);
   if (period !== present) return own > burstSafeShare * model.limitIn(period);
-  // A peak that recurs is evened out by its average, and not by its latest sample.
-  const isKnown = model.periods.some(
-    ({ kind }, at) => kind === "recurring" && own <= model.utilization(node, at) + margin,
-  );
-  return !isKnown && !isSafeByForecast(model, node);
+  return !isSafeByForecast(model, node);
 }
 
 /** Whether most of the node's load has a trusted forecast, which leaves room for bursts. */

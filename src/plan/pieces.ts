@@ -2,7 +2,7 @@
 // - Nothing is cut if whole fragments can be placed, unless `splitShare` is set.
 // - Cutting stops when the pieces fit, or when smaller ones would gain little.
 
-import { splitThresholds } from "../config/policy.js";
+import { predictiveCooldownMs, splitThresholds } from "../config/policy.js";
 import { Budget } from "./budget.js";
 import { type Cuts, LoadModel, type Part } from "./load-model.js";
 import { type Need, nearlyShedding } from "./need.js";
@@ -78,6 +78,13 @@ function mayCut(model: LoadModel, part: Part, isUrgent: boolean): boolean {
   return part.fragment.splitObstacle === undefined && obstacleToCut(model, part, isUrgent) === undefined;
 }
 
+/** Whether the need rests on the forecast of a new piece, whose history is only a share of its parent's. */
+function isInherited({ periods, input, policy }: LoadModel, { fragment }: Part, { worst }: Need): boolean {
+  return (
+    periods[worst]?.kind === "forecast" && input.nowMs - (fragment.cutMs ?? -Infinity) < predictiveCooldownMs(policy)
+  );
+}
+
 /** The fragments that are, or were, on a node that moving whole fragments does not relieve. The busiest come first. */
 function suspectsOf(start: LoadModel, needs: readonly Need[], whole: Search): Map<Part, Suspect> {
   const suspects = new Map<Part, Suspect>();
@@ -89,7 +96,7 @@ function suspectsOf(start: LoadModel, needs: readonly Need[], whole: Search): Ma
     );
     for (const part of [...planned, ...start.heldBy(left.node)]) {
       const need = before.get(part.home[0] ?? -1) ?? left;
-      if (mayCut(start, part, need.isUrgent)) suspects.set(part, { need, left });
+      if (mayCut(start, part, need.isUrgent) && !isInherited(start, part, need)) suspects.set(part, { need, left });
     }
   }
   const loadOf = ([part, { need }]: readonly [Part, Suspect]): number => start.meanOf(part, need.worst);
@@ -107,8 +114,9 @@ function minPieceShare({ objective: { model } }: Search, { node, worst, utilizat
 }
 
 function piecesOf(model: LoadModel, part: Part, { worst }: Need, maxShare: number): number {
+  const mayFit = (model.meanUtilizations[worst] ?? 0) <= model.policy.fullShare;
   const isGuess =
-    model.periods[worst]?.kind === "declared" && model.meanOf(part, worst) > 2 * model.meanOf(part, present);
+    mayFit && model.periods[worst]?.kind === "declared" && model.meanOf(part, worst) > 2 * model.meanOf(part, present);
   const pieceShare = isGuess ? Math.min(maxShare, declaredPieceShare) : maxShare;
   const capacity = model.open.reduce((sum, node) => sum + model.capacityOf(node), 0) / model.open.length;
   // In an overloaded cluster, pieces only have to be small beside a node's load.

@@ -18,6 +18,7 @@ const maxCopies = 2000;
 const destinationsTried = 8;
 
 export function mergesOf({ objective: { model }, choices }: Search): Action[] {
+  if (model.isAtDeclaredPeak()) return [];
   const { join } = splitThresholds(model.policy);
   const merged = new Set<Part>();
   const isFree = (part: Part): boolean =>

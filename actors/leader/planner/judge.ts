@@ -34,10 +34,12 @@ export function allows(state: LeaderState, view: ClusterView, step: CountStep, c
   const isPlanners = ({ by }: { readonly by: string }): boolean => by === requesters.load;
   // A new leader does not know yet what its predecessor has placed for.
   if (last === undefined) return isIdle || !(view.pastMoves.some(isPlanners) || view.pastReshapes.some(isPlanners));
-  // The need for which the fragment was moved may return with each peak.
-  const recurs = last.model.periods.some(({ kind }) => kind === "recurring");
-  const isCooling =
-    context.wallMs - (begun.get(fragment.id) ?? -Infinity) < (recurs ? peakKeptMs(policy) : policy.coolDownMs);
+  const movedAgoMs = context.wallMs - (begun.get(fragment.id) ?? -Infinity);
+  // What the planner has cut or moved may be needed there again at each peak.
+  const isKept =
+    last.model.periods.some(({ kind }) => kind === "recurring") &&
+    (fragment.splitCause === "load" || movedAgoMs < peakKeptMs(policy));
+  const isCooling = isKept || movedAgoMs < policy.coolDownMs;
   if ((isCooling || isUnfinished(last) || last.model.isAtDeclaredPeak()) && !hasArrived(state, step.to, context.nowMs))
     return false;
   const { objective, part, next } = locate(state, last, view, step);

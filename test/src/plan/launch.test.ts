@@ -77,6 +77,34 @@ describe("plan: a launch", () => {
     assert.deepEqual(planned(tenants(), [peak("past", 610)]).plan.actions, []);
   });
 
+  it("takes a sample near a recurring peak for that peak, unless the node would shed requests", () => {
+    const fragments = (load: number) =>
+      tenants(load / 2).map((one) => (one.id === 6 ? { ...one, load: () => load / 2 } : one));
+    const known: Scenario = { ...peak("recurring", 0), loads: fragments(150).map((one) => one.load(0)) };
+    const moves = (load: number, scenarios: Scenario[]): boolean =>
+      planned(fragments(load), scenarios).plan.actions.length > 0;
+    assert.deepEqual([moves(184, [known]), moves(184, []), moves(210, [known])], [false, true, true]);
+  });
+
+  it("does not cut a new piece again for the forecast that it has inherited", () => {
+    const rising = (cutMs: number) => tenants(10, { cutMs, isForecast: true, load: (atMs) => (atMs > 0 ? 610 : 10) });
+    const cuts = (agoMinutes: number): number => piecesIn(planned(rising(-agoMinutes * minuteMs))).length;
+    assert.deepEqual([cuts(10), cuts(30)], [0, 1]);
+  });
+
+  it("evens out no load that was declared until a moment ago, and merges nothing then", () => {
+    const fragments = tenants(75).map((one) => (one.id === 6 ? { ...one, load: () => 75 } : one));
+    const pieces = fragments.map((one) =>
+      one.id === 1 || one.id === 7 ? { ...one, load: () => 2, ...(one.id === 1 && { next: 7 }) } : one,
+    );
+    const busy = pieces.map((one) => (one.id === 2 || one.id === 3 ? { ...one, load: () => 50 } : one));
+    const kindsWith = (isAfterDeclaredPeak: boolean): string[] => {
+      const { actions } = planOn(new LoadModel({ ...inputOf(busy, [], six), isAfterDeclaredPeak }, policy)).plan;
+      return [...new Set(actions.map(({ kind }) => kind))];
+    };
+    assert.deepEqual([kindsWith(false), kindsWith(true)], [["handOver", "merge"], []]);
+  });
+
   it("keeps pieces that a past or declared peak needs, and merges them otherwise", () => {
     const pieces = tenants(2, { next: 1 }).map((one) => (one.id === 1 ? { ...one, ...tenants(2)[0], id: 1 } : one));
     const merges = (scenarios: Scenario[]): number =>
