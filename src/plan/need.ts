@@ -30,8 +30,8 @@ export const noiseShare = 0.03;
 export const nearlyFullShare = 0.9;
 /** A node whose load is known to stay within this fraction of its limit also has room for unexpected bursts. */
 const burstSafeShare = 0.6;
-/** A recurring peak varies by this factor. */
-const familiarRatio = 1.2;
+/** Of the random arrivals in one round. There are many rounds, nodes and forecast steps in each peak. */
+const familiarDeviations = 3;
 
 export function needOf(objective: Objective, node: number, hasBegun: boolean): Need | undefined {
   const { model } = objective;
@@ -70,8 +70,8 @@ export function needOf(objective: Objective, node: number, hasBegun: boolean): N
 }
 
 /**
- * The utilization up to which a sample or a forecast only repeats a recurring peak that the node can serve. The average
- * of that peak is more precise than either.
+ * The utilization up to which a sample or a forecast only repeats a recurring peak that the node can serve. If a round
+ * has few requests, the average of that peak is more precise than either.
  */
 function familiarUtilization(model: LoadModel, node: number): number {
   const peaks = model.periods.flatMap(({ kind }, period) =>
@@ -79,8 +79,8 @@ function familiarUtilization(model: LoadModel, node: number): number {
   );
   const [known, capacity] = [Math.max(0, ...peaks), model.capacityOf(node)];
   if (known === 0 || known > model.policy.fullShare || model.nodes[node]?.isSaturated === true) return 0;
-  const arrivals = (2 * Math.sqrt((known * capacity * 1000) / model.policy.roundMs)) / capacity;
-  return Math.min(1, familiarRatio * known + arrivals);
+  const arrivals = (familiarDeviations * Math.sqrt((known * capacity * 1000) / model.policy.roundMs)) / capacity;
+  return arrivals > noiseShare ? Math.min(1, known + arrivals) : 0;
 }
 
 /** The utilization halfway between full and shedding, at which queues already miss the latency objective. */

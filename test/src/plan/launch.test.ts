@@ -77,13 +77,13 @@ describe("plan: a launch", () => {
     assert.deepEqual(planned(tenants(), [peak("past", 610)]).plan.actions, []);
   });
 
-  it("takes a sample near a recurring peak for that peak, unless the node would shed requests", () => {
+  it("takes a sample near a recurring peak for that peak, unless it differs by more than chance", () => {
     const fragments = (load: number) =>
       tenants(load / 2).map((one) => (one.id === 6 ? { ...one, load: () => load / 2 } : one));
     const known: Scenario = { ...peak("recurring", 0), loads: fragments(150).map((one) => one.load(0)) };
     const moves = (load: number, scenarios: Scenario[]): boolean =>
-      planned(fragments(load), scenarios).plan.actions.length > 0;
-    assert.deepEqual([moves(184, [known]), moves(184, []), moves(210, [known])], [false, true, true]);
+      planned(fragments(load), scenarios, six, { ...policy, roundMs: 1000 }).plan.actions.length > 0;
+    assert.deepEqual([moves(180, [known]), moves(180, []), moves(200, [known])], [false, true, true]);
   });
 
   it("does not cut a new piece again for the forecast that it has inherited", () => {
