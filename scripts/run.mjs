@@ -6,8 +6,7 @@ import { programs } from "./run-programs.mjs";
 const [group, ...args] = process.argv.slice(2);
 const choices = programs[group];
 const isHelp = args[0] === "--help" || args[0] === "-h";
-const isNamed = args[0] !== undefined && !args[0].startsWith("-");
-const name = isNamed ? args.shift() : Object.keys(choices).find((one) => choices[one].isDefault);
+const name = args[0]?.startsWith("-") ? undefined : args.shift();
 
 function usage() {
   const lines = Object.entries(choices).map(([one, { description }]) => `  ${one.padEnd(14)}${description}`);

@@ -10,14 +10,11 @@ export interface BenchOptions extends NodeLimits {
   readonly isJson: boolean;
   readonly seed: number;
   readonly tries: number;
-  readonly arguments: readonly string[];
 }
 
 export interface BenchDefinition {
   readonly name: string;
   readonly description: string;
-  /** Optional positional argument in Commander syntax, e.g. `<files...>`. */
-  readonly argument?: { readonly name: string; readonly description: string };
   readonly tries: number;
   /** Whether the benchmark runs nodes, and therefore accepts --node-cpu. */
   readonly hasNodes?: true;
@@ -32,13 +29,12 @@ export async function runBench(
     .description(about.description)
     .option("--json", "print the results as JSON")
     .option("--seed <number>", "random seed of the workload", integerIn(0), 1)
-    .option("--tries <count>", "repetitions of each measurement", wholeNumber, about.tries);
-  if (about.argument === undefined) command.allowExcessArguments(false);
-  else command.argument(about.argument.name, about.argument.description);
+    .option("--tries <count>", "repetitions of each measurement", wholeNumber, about.tries)
+    .allowExcessArguments(false);
   if (about.hasNodes) withNodeLimitOptions(command);
   command.parse();
   const { json, seed, tries } = command.opts<{ json?: true; seed: number; tries: number }>();
-  const choice = { isJson: json === true, seed, tries, arguments: command.args };
+  const choice = { isJson: json === true, seed, tries };
   await runTrial((cleanup) => bench({ ...choice, ...nodeLimitsOf(command.opts()) }, cleanup));
 }
 

@@ -16,7 +16,7 @@ import { temporaryFolder } from "../live/trial-cluster.js";
 import { currentBuild } from "../upgrade/release.js";
 
 const scripts: readonly string[] = ["bench", "check", "chaos", "replay"];
-const example = "`bench moves --rounds 3`";
+const example = "`bench resize --rows 600000`";
 
 const [file = "", ...given] = new Command("bench record")
   .description("Runs a benchmark or check, and saves its tables with the command, the commit and the hardware.")

@@ -40,7 +40,7 @@ const stores: Readonly<Record<(typeof otherStores)[number], Store>> = {
     version: async () => `etcd ${await versionOf("etcd")}`,
   },
   kv: {
-    peer: jetstreamPeer("kv", "always", 3),
+    peer: jetstreamPeer("kv"),
     reads: "from the stream leader (no direct gets); may be stale during a change of leader",
     version: natsVersion,
   },

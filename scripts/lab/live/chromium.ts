@@ -19,7 +19,7 @@ export function chromiumPath(): string | undefined {
   return places.find((path) => path !== "" && existsSync(path));
 }
 
-export interface Window {
+interface Window {
   readonly browser: Browser;
   /** The root of the browser's process tree. */
   readonly pid: number;

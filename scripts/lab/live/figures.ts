@@ -1,7 +1,6 @@
 // Summary statistics and table or JSON output for measurements.
 
 import { appendFileSync } from "node:fs";
-import { loadavg } from "node:os";
 import Table from "cli-table3";
 
 /** Undefined for an empty list. */
@@ -35,11 +34,6 @@ export function percent(share: number): string {
 
 export function mebibytes(bytes: number): string {
   return `${(bytes / 1024 / 1024).toFixed(0)} MiB`;
-}
-
-/** The one-minute load average. */
-export function loadAverage(): number {
-  return loadavg()[0] ?? Number.NaN;
 }
 
 /** Set by `bench record` to a file that receives each printed table as a line of JSON. */

@@ -16,8 +16,6 @@ async function open(address: PeerAddress, deadlineMs: number | undefined): Promi
       return (await import("./peers/library.js")).libraryCaller(address, deadlineMs);
     case "router":
       return (await import("./peers/router.js")).routerCaller(address, deadlineMs);
-    case "redis":
-      return (await import("./peers/redis.js")).redisCaller(address);
     case "postgres":
       return (await import("./peers/postgres-client.js")).postgresCaller(address);
     case "mongodb":
@@ -26,8 +24,6 @@ async function open(address: PeerAddress, deadlineMs: number | undefined): Promi
       return (await import("./peers/etcd.js")).etcdCaller(address);
     case "jetstream":
       return (await import("./peers/nats.js")).jetstreamCaller(address);
-    case "echo":
-      return (await import("./peers/nats.js")).echoCaller(address);
   }
 }
 

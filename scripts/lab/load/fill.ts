@@ -23,12 +23,6 @@ function startsOf({ rows, fragments }: FillOptions<object, Key>): readonly numbe
   return Array.from({ length: fragments + 1 }, (_, at) => Math.round((at * rows) / fragments));
 }
 
-export function splitsOf(filling: FillOptions<object>): [string][] {
-  return startsOf(filling)
-    .slice(1, -1)
-    .map((at) => [filling.keyOf(at)]);
-}
-
 export async function fill<Doc extends object>(table: Table<Doc>, filling: FillOptions<Doc, Key>): Promise<void> {
   const steps = Math.max(1, Math.min(stepsPerBatch, Math.floor(batchBytes / filling.rowBytes)));
   const starts = startsOf(filling);

@@ -10,16 +10,7 @@ import { type KeyDraw, keyDraw } from "./keys.js";
 import { pacedLoop } from "./paced-loop.js";
 import { type Caller, RequestFailure } from "./peers/peer.js";
 import { type Answer, isTransient, notSent, Recorder, type SecondStats } from "./statistics.js";
-import {
-  type Operation,
-  operationDraw,
-  probedKeys,
-  rangeRows,
-  scanRows,
-  type Workload,
-  wideRows,
-  writes,
-} from "./workloads.js";
+import { type Operation, operationDraw, probedKeys, rangeRows, type Workload } from "./workloads.js";
 
 export interface GeneratorOptions extends DatasetOptions {
   /** Slower replies count as failed. */
@@ -27,7 +18,7 @@ export interface GeneratorOptions extends DatasetOptions {
   /** Numbers each row's puts for `readBack`. A put becomes a get while another put of its row is in flight. */
   readonly isVerified?: boolean;
   readonly seed?: number;
-  /** This generator's index, and the number that share the table. They load and insert different rows. */
+  /** This generator's index, and the number that share the table. They load different rows. */
   readonly share?: readonly [index: number, count: number];
 }
 
@@ -69,7 +60,6 @@ export class Generator {
   private recorder = new Recorder(0);
   private isStopped = false;
   private inFlight = 0;
-  private inserted = 0;
   private acknowledged = 0;
 
   constructor(
@@ -104,7 +94,7 @@ export class Generator {
       const row = keys.next(this.options.rows);
       const operation = this.revisions[row]?.isBusy ? "get" : nextOperation();
       const reply = this.send(this.connection(client), operation, row, keys);
-      return this.track(reply, client, writes.has(operation), dueMs, nowMs);
+      return this.track(reply, client, operation === "put", dueMs, nowMs);
     };
     let startMs = performance.now();
     this.recorder = new Recorder(startMs, this.options.deadlineMs);
@@ -182,8 +172,8 @@ export class Generator {
   }
 
   private send(caller: Caller, operation: Operation, row: number, keys: KeyDraw): Promise<unknown> {
-    const { keyOf, docOf } = this.dataset;
-    const { rows, share } = this.options;
+    const { keyOf } = this.dataset;
+    const { rows } = this.options;
     switch (operation) {
       case "get":
         return this.get(caller, row);
@@ -194,21 +184,6 @@ export class Generator {
       }
       case "put":
         return this.put(caller, row);
-      case "insert":
-        return this.insert(caller, rows + this.inserted++ * (share?.[1] ?? 1) + (share?.[0] ?? 0));
-      case "readModifyWrite":
-        return this.get(caller, row).then(() => this.put(caller, row));
-      case "putTwo": {
-        const other = keys.next(rows);
-        return supported(caller.putTwo?.([keyOf(row), keyOf(other === row ? (row + 1) % rows : other)], docOf(row)));
-      }
-      case "scan":
-        return supported(caller.scan?.(keyOf(row), scanRows)).then((found) => expectRows(found > 0));
-      case "rows": {
-        const length = Math.min(wideRows, rows);
-        const wanted = Array.from({ length }, (_, at) => keyOf(Math.min(row, rows - length) + at));
-        return supported(caller.rows?.(wanted)).then((found) => expectRows(found === length));
-      }
       case "range":
         return supported(caller.range?.({ from: keyOf(row), to: keyOf(row + rangeRows), limit: rangeRows }));
       case "aggregate":

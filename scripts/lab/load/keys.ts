@@ -1,10 +1,10 @@
-// YCSB key distributions: uniform, scrambled zipfian and latest.
+// YCSB key distributions: uniform and scrambled zipfian.
 // Source: Cooper et al., "Benchmarking Cloud Serving Systems with YCSB" (SoCC 2010), §4; the zipfian draw is from Gray
 // et al., "Quickly Generating Billion-Record Synthetic Databases" (SIGMOD 1994), §3.2.
 
 import type { Random } from "../../../src/kernel/random.js";
 
-export type Distribution = "uniform" | "zipfian" | "latest";
+export type Distribution = "uniform" | "zipfian";
 
 export interface KeyDraw {
   /** Index of a row that exists, from 0. `rows` may grow from call to call. */
@@ -18,7 +18,6 @@ const stride = 1_000_003;
 export function keyDraw(distribution: Distribution, random: Random, rows: number): KeyDraw {
   if (distribution === "uniform") return { next: (now) => Math.floor(random.next() * now) };
   const rank = zipfianRank(random, rows);
-  if (distribution === "latest") return { next: (now) => now - 1 - (rank() % now) };
   return { next: (now) => (rank() * stride) % now };
 }
 

@@ -1,20 +1,9 @@
-// Benchmark operation mixes: YCSB A to F (Cooper et al., SoCC 2010, table 2) and single-operation workloads.
+// The operation mixes of the load generator.
 
 import type { Random } from "../../../src/kernel/random.js";
 import type { Distribution } from "./keys.js";
 
-export type Operation =
-  | "get"
-  | "probe"
-  | "put"
-  | "insert"
-  | "scan"
-  | "rows"
-  | "readModifyWrite"
-  | "putTwo"
-  | "range"
-  | "aggregate";
-export const writes: ReadonlySet<Operation> = new Set(["put", "insert", "readModifyWrite", "putTwo"]);
+export type Operation = "get" | "probe" | "put" | "range" | "aggregate";
 
 export interface Workload {
   readonly name: string;
@@ -23,11 +12,8 @@ export interface Workload {
   readonly distribution: Distribution;
 }
 
-export const scanRows = 100;
 /** Number of rows between the bounds of a `range` or an `aggregate`. */
 export const rangeRows = 50;
-/** Number of rows that one `rows` operation reads. */
-export const wideRows = 1000;
 /** Number of unused keys that one `probe` looks up. */
 export const probedKeys = 100;
 
@@ -44,21 +30,6 @@ export const mixes = {
   scan: { name: "scan", mix: { range: 0.2, aggregate: 0.4, get: 0.4 }, distribution: "uniform" },
 } as const satisfies Record<string, Workload>;
 export type Mix = keyof typeof mixes;
-
-export const workloads: readonly Workload[] = [
-  gets,
-  puts,
-  { name: "getz", mix: { get: 1 }, distribution: "zipfian" },
-  { name: "putz", mix: { put: 1 }, distribution: "zipfian" },
-  { name: "A", mix: { get: 0.5, put: 0.5 }, distribution: "zipfian" },
-  { name: "B", mix: { get: 0.95, put: 0.05 }, distribution: "zipfian" },
-  { name: "C", mix: { get: 1 }, distribution: "zipfian" },
-  { name: "D", mix: { get: 0.95, insert: 0.05 }, distribution: "latest" },
-  { name: "E", mix: { scan: 0.95, insert: 0.05 }, distribution: "zipfian" },
-  { name: "F", mix: { get: 0.5, readModifyWrite: 0.5 }, distribution: "zipfian" },
-  { name: "rows", mix: { rows: 1 }, distribution: "uniform" },
-  { name: "transact", mix: { putTwo: 1 }, distribution: "uniform" },
-];
 
 export function operationDraw({ mix }: Workload, random: Random): () => Operation {
   const choices = Object.entries(mix).flatMap(([name, share]) => new Array(Math.round(10_000 * share)).fill(name));

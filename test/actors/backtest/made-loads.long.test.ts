@@ -1,9 +1,9 @@
 // Compares the predictive and reactive policies on random synthetic loads.
 
 import assert from "node:assert/strict";
-import { meetsTarget, sumOf, tryPolicies } from "../../../scripts/lab/bench/policy-trial.js";
-import { loadKinds, makeLoad } from "../../../scripts/lab/bench/synthetic-loads.js";
 import { testHash } from "../../hash.js";
+import { meetsTarget, sumOf, tryPolicies } from "./policy-trial.js";
+import { loadKinds, makeLoad } from "./synthetic-loads.js";
 
 describe("policies on synthetic loads", () => {
   it("generates the same load only from the same seed", () => {

@@ -6,13 +6,13 @@ import { promisify } from "node:util";
 import { until } from "../../../../cluster/nats-server/until.js";
 import type { Cleanup } from "../../live/cleanup.js";
 import { openEtcd } from "./etcd-client.js";
-import { type Caller, type Peer, type PeerAddress, pointwise, type RunningPeer, textCaller } from "./peer.js";
+import { type Caller, type Peer, type PeerAddress, type RunningPeer, textCaller } from "./peer.js";
 import { type Place, startServers } from "./server.js";
 
 const electionMs = 30_000;
 
 export function etcdPeer(name: string): Peer {
-  return { name, says: "three members, gRPC to the leader", offers: pointwise, missing, start };
+  return { name, says: "three members, gRPC to the leader", missing, start };
 }
 
 export function etcdCaller({ port }: Extract<PeerAddress, { kind: "etcd" }>): Caller {

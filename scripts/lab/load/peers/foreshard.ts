@@ -7,7 +7,7 @@ import { TrialCluster, type TrialClusterOptions } from "../../live/trial-cluster
 import { scriptOf } from "../../upgrade/release.js";
 import { keyOf } from "../keys.js";
 import { connectLibrary } from "./library.js";
-import { everything, type Peer, pointwise } from "./peer.js";
+import type { Peer } from "./peer.js";
 
 const table = "rows";
 const readyMs = 60_000;
@@ -20,19 +20,16 @@ export interface ForeshardOptions extends NodeLimits, Pick<TrialClusterOptions, 
   readonly fragments: number;
   /** Rows that will be loaded: the fragments divide them evenly. */
   readonly rows: number;
-  /** Node.js command-line options. */
-  readonly nodeOptions?: readonly string[];
   /** Sends raw requests through a router, which does the batching instead of the client. */
   readonly raw?: true;
 }
 
 export function foreshardPeer(name: string, options: ForeshardOptions): Peer {
-  const { nodes, durability, fragments, rows, nodeOptions = [], raw } = options;
+  const { nodes, durability, fragments, rows, raw } = options;
   const { natsServers = 1, isolation = "threads", build } = options;
   return {
     name,
     says: `Foreshard, ${nodes} node${nodes === 1 ? "" : "s"}, ${nodes} cop${nodes === 1 ? "y" : "ies"}, durability ${durability}, ${fragments} fragments${raw === true ? ", raw requests through a router" : ""}`,
-    offers: raw === true ? pointwise : [...everything, "putTwo"],
     missing: () => Promise.resolve(undefined),
     async start(cleanup) {
       // Releases search for a server in different orders, and its version affects the results.
@@ -45,7 +42,6 @@ export function foreshardPeer(name: string, options: ForeshardOptions): Peer {
         ...(build === undefined ? {} : { startScript: scriptOf(build, "start") }),
         restart: "never",
         more: ["--durability", durability, "--nats-server", server.value.path],
-        nodeOptions,
         ...nodeLimitsOf(options),
       });
       const address = { kind: raw ? "router" : "library", login: cluster.login, table, build } as const;

@@ -17,32 +17,15 @@ export async function connectLibrary({ login, build }: ForeshardAddress): Promis
 }
 
 export async function libraryCaller(address: ForeshardAddress, deadlineMs?: number): Promise<Caller> {
-  return tableCaller(await connectLibrary(address), address.table, deadlineMs);
-}
-
-export function tableCaller(client: Client, name: string, deadlineMs?: number): Caller {
-  const table = client.table<Doc>(name);
+  const client = await connectLibrary(address);
+  const table = client.table<Doc>(address.table);
   const options = deadlineMs === undefined ? {} : { deadlineMs };
   return {
     get: (key) => table.get(key, options).then((row) => row?.doc),
     getMany: (keys) => table.getMany(keys, { ...options, level: "any" }),
     put: (key, doc) => table.put(key, doc, options),
-    scan: async (from, limit) => (await table.page({ from, limit, ...options })).rows.length,
-    async rows(keys) {
-      let received = 0;
-      let cursor: string | null | undefined;
-      // A page is limited to the size of one message.
-      while (received < keys.length && cursor !== null) {
-        const at = cursor === undefined ? {} : { cursor };
-        const page = await table.page({ from: keys[0] ?? "", limit: keys.length - received, ...at, ...options });
-        received += page.rows.length;
-        cursor = page.cursor;
-      }
-      return received;
-    },
     range: (query) => table.page({ ...query, ...options }),
     aggregate: (query) => table.aggregate({ ...query, ...options }),
-    putTwo: (keys, doc) => client.transact(keys.map((key) => ({ table: name, op: "put", key, doc }))),
     close: () => client.close(),
   };
 }

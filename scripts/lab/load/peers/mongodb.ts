@@ -6,7 +6,7 @@ import { MongoClient } from "mongodb";
 import { until } from "../../../../cluster/nats-server/until.js";
 import type { Cleanup } from "../../live/cleanup.js";
 import { batchingCaller, maxBatch } from "./batches.js";
-import { type Caller, type Peer, type PeerAddress, pointwise, type RunningPeer } from "./peer.js";
+import type { Caller, Peer, PeerAddress, RunningPeer } from "./peer.js";
 import { type Place, startServers } from "./server.js";
 
 const host = "127.0.0.1";
@@ -16,7 +16,7 @@ const electionMs = 60_000;
 
 export function mongoPeer(name: string): Peer {
   const says = `three members, journaled majority writes, batches of up to ${maxBatch}`;
-  return { name, says, offers: pointwise, missing: mongoMissing, start };
+  return { name, says, missing: mongoMissing, start };
 }
 
 export async function mongoMissing(programs: readonly string[] = ["mongod"]): Promise<string | undefined> {

@@ -5,18 +5,14 @@ import type { Cleanup } from "../../live/cleanup.js";
 import type { ProcessInfo } from "../../live/processes.js";
 import type { Login } from "../../live/query-client.js";
 import type { Doc } from "../dataset.js";
-import type { Operation } from "../workloads.js";
 
 /** Connection details of a benchmarked system, sent to client processes as JSON. */
 export type PeerAddress =
   | ForeshardAddress
-  /** `replicas`: how many replicas must acknowledge each write. */
-  | { readonly kind: "redis"; readonly port: number; readonly replicas?: number }
   | { readonly kind: "postgres"; readonly port: number; readonly password: string; readonly table: string }
   | { readonly kind: "mongodb"; readonly port: number; readonly table: string }
   | { readonly kind: "etcd"; readonly port: number }
-  | { readonly kind: "jetstream"; readonly url: string }
-  | { readonly kind: "echo"; readonly url: string };
+  | { readonly kind: "jetstream"; readonly url: string };
 
 export const paths = ["library", "router"] as const;
 export type Path = (typeof paths)[number];
@@ -53,7 +49,6 @@ export interface RunningPeer {
 export interface Peer {
   readonly name: string;
   readonly says: string;
-  readonly offers: readonly Operation[];
   /** Describes a missing prerequisite, if any. */
   missing(): Promise<string | undefined>;
   start(cleanup: Cleanup): Promise<RunningPeer>;
@@ -67,18 +62,12 @@ export interface Caller<Value = Doc> {
   getMany?(keys: readonly string[]): Promise<readonly unknown[]>;
   /** Default: `put`. */
   insert?(key: string, value: Value): Promise<unknown>;
-  /** Scans from `key` and returns the number of rows received. */
-  scan?(key: string, rows: number): Promise<number>;
-  /** Reads a run of consecutive keys and returns the number of rows received. */
-  rows?(keys: readonly string[]): Promise<number>;
   range?(query: { from: string; to: string; limit: number }): Promise<unknown>;
   aggregate?(query: {
     from: string;
     to: string;
     aggregates: readonly { fn: "sum"; field: string }[];
   }): Promise<unknown>;
-  /** Writes two rows atomically. */
-  putTwo?(keys: readonly [string, string], doc: Doc): Promise<unknown>;
   close(): Promise<unknown>;
 }
 
@@ -91,6 +80,3 @@ export function textCaller(store: Caller<string>): Caller {
     insert: (key, { value }) => (store.insert ?? store.put)(key, String(value)),
   };
 }
-
-export const pointwise: readonly Operation[] = ["get", "put", "insert", "readModifyWrite"];
-export const everything: readonly Operation[] = ["get", "put", "insert", "scan", "rows", "readModifyWrite"];

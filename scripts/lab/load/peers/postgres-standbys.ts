@@ -4,7 +4,7 @@ import { until } from "../../../../cluster/nats-server/until.js";
 import { type Cleanup, createCleanup } from "../../live/cleanup.js";
 import { processTreeOf } from "../../live/processes.js";
 import { maxBatch } from "./batches.js";
-import { type Peer, pointwise, type RunningPeer } from "./peer.js";
+import type { Peer, RunningPeer } from "./peer.js";
 import { documentTable, postgresHost, postgresMissing, startPostgres } from "./postgres.js";
 import { poolSize } from "./postgres-client.js";
 
@@ -23,7 +23,7 @@ const settings = [
 
 export function postgresPeer(name: string): Peer {
   const says = `jsonb, prepared statements, batches of up to ${maxBatch}, ${poolSize} connections, two standbys with ANY 1`;
-  return { name, says, offers: pointwise, missing: postgresMissing, start };
+  return { name, says, missing: postgresMissing, start };
 }
 
 async function start(parent: Cleanup): Promise<RunningPeer> {

@@ -22,12 +22,12 @@ describe("npm run bench -- record", function () {
   afterEach(() => rmSync(folder, { recursive: true }));
 
   it("saves the printed table, and repeats the saved command", async () => {
-    const { stdout } = await record("check", "ordered", "--rows", "1000");
+    const { stdout } = await record("bench", "planner");
     const first = saved();
-    assert.equal(first.command, "npm run check -- ordered --rows 1000");
+    assert.equal(first.command, "npm run bench -- planner");
     assert.equal(first.passed, true);
     const cells = first.tables.flatMap(({ rows }) => rows.flat());
-    assert.ok(cells.includes("compared with 1000 sorted amounts"));
+    assert.ok(cells.includes("launch"));
     for (const cell of cells) assert.ok(stdout.includes(cell), cell);
 
     writeFileSync(file, JSON.stringify({ ...first, tables: [] }));
@@ -38,8 +38,8 @@ describe("npm run bench -- record", function () {
   it("keeps the file if there is nothing to save", async () => {
     writeFileSync(file, "earlier");
     await assert.rejects(record(), /contains no command to repeat/);
-    await assert.rejects(record("moves"), /must start with bench, check, chaos or replay/);
-    await assert.rejects(record("bench", "moves", "--unknown"), /printed no table/);
+    await assert.rejects(record("resize"), /must start with bench, check, chaos or replay/);
+    await assert.rejects(record("bench", "resize", "--unknown"), /printed no table/);
     assert.equal(readFileSync(file, "utf8"), "earlier");
   });
 });
