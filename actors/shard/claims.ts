@@ -203,11 +203,15 @@ export function onClaimsTimer(state: ShardState): Effects {
     const run = runFor(state, def, mode.epoch);
     if (run.isDone) continue;
     if (!isSettled(state, run)) return retryLater(state, run, "an earlier write or transaction has not ended");
+    const restMs = isGlobalUnique(def) ? 0 : wiring.shared.pacers.builds.pauseMs(config.table.name, stepAtMs);
+    if (restMs > 0) return rest(state, restMs);
     const { rows, next, passed, problem } = nextSlice(state, def, run);
     if (problem !== undefined) return refuse(state, def.id, problem);
     if (rows.length > 0 && isGlobalUnique(def))
       return ask(state, { index: def.name, indexId: def.id, isRebuild: run.isRebuild }, rows, { run, next, passed });
-    return [...advance(state, { run, next, passed }, describeDuplicates(state, def, rows)), ...rest(state, 0)];
+    const { found, checked } = describeDuplicates(state, def, rows);
+    const slice = checked < rows.length ? { run, next: rows[checked], passed: checked } : { run, next, passed };
+    return [...advance(state, slice, found), ...rest(state, 0)];
   }
   return passTurn(state);
 }

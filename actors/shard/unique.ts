@@ -136,17 +136,34 @@ export class DuplicateSearch {
   }
 }
 
-/** Describes the duplicates that these rows have in a complete, local index. */
-export function describeDuplicates(state: ShardState, def: IndexDef, rows: readonly Position[]): readonly string[] {
+/**
+ * Describes the duplicates that these rows have in a complete, local index, and names the rows that are too costly to
+ * check. `checked` counts the leading rows for which one step had room.
+ */
+export function describeDuplicates(
+  state: ShardState,
+  def: IndexDef,
+  rows: readonly Position[],
+): { readonly found: readonly string[]; readonly checked: number } {
+  const { wiring, config, stepAtMs } = state;
   const indexes = indexesOf(state);
-  if (indexes === undefined) return [];
+  if (indexes === undefined) return { found: [], checked: rows.length };
   // An enforced index would tolerate the rows that it already has.
-  const check = checkFor(state, indexes, [{ ...def, enforced: undefined }], timeMs(state, state.stepAtMs));
-  return rows.flatMap((position) => {
+  const check = checkFor(state, indexes, [{ ...def, enforced: undefined }], timeMs(state, stepAtMs));
+  const budget = new Budget();
+  const found: string[] = [];
+  let checked = 0;
+  for (const position of rows) {
+    if (budget.shouldYield) break;
+    budget.beginRequest();
     const document = storedAt(state, position);
-    const other = document && check.findViolation(position, document, (row) => storedAt(state, row))?.other;
-    return other === undefined ? [] : duplicateRows(def, state.config.table, position, other);
-  });
+    const clash = document && check.findViolation(position, document, (row) => storedAt(state, row), budget);
+    if (clash?.other !== undefined) found.push(duplicateRows(def, config.table, position, clash.other));
+    else if (clash?.isTooCostly) found.push(duplicateText(state, clash, position));
+    checked++;
+  }
+  wiring.shared.pacers.builds.charge(config.table.name, budget.steps, stepAtMs);
+  return { found, checked };
 }
 
 export function storedAt({ wiring, replica }: ShardState, position: Position): Bytes | undefined {

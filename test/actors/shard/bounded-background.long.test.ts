@@ -111,6 +111,35 @@ describe("shard: bounded background work", function () {
       assert.match(statusOf(build(200, (n) => long(n, 240_000)).node)?.clash ?? "", /share their first 223 bytes/);
     });
 
+    describe("that an earlier release has built", () => {
+      function rebuild(count: number, rowOf: (n: number) => object) {
+        const { n1: node } = servingAlone();
+        putAll(node, count, rowOf);
+        const most = watch(node);
+        node.index({ id: 1, name: "u", fields: [["v"]], unique: "table", enforced: true });
+        node.assign(1, "n1", []);
+        advance(node, () => statusOf(node)?.duplicates !== undefined);
+        return { node, most, duplicates: statusOf(node)?.duplicates ?? [] };
+      }
+
+      it("is checked again a few rows at a time, and no row is left out", () => {
+        const { node, most, duplicates } = rebuild(400, (n) => long(n % 200));
+        assert.ok(most.reads > 400 && most.reads < 5000, `${most.reads} rows were read in a step`);
+        assert.match(duplicates[0] ?? "", /k1000.*k1200.*same v/);
+        assert.equal(node.logged.filter((event) => event === "indexDuplicate").length, 400);
+      });
+
+      it("stays enforced, and names a row that alone takes too much work", () => {
+        const { node, most, duplicates } = rebuild(200, (n) => long(n, n === 0 ? 240_000 : 230));
+        assert.ok(most.reads < 5000, `${most.reads} rows were read in a step`);
+        assert.deepEqual([duplicates.length, statusOf(node)?.clash], [1, undefined]);
+        assert.match(duplicates[0] ?? "", /k1000.* cannot be checked/);
+        const job = node.exec(write("put", "new", long(7), "new"));
+        advance(node, () => node.result(job) !== undefined);
+        assert.equal(node.outcome(job), "EXISTS");
+      });
+    });
+
     it("is checked a few rows at a time after a copy", () => {
       const { log, n1 } = servingAlone();
       putAll(n1, 600, long);
