@@ -83,6 +83,24 @@ describe("shard: bounded work", function () {
     assert.deepEqual(outcomes(), ["CONFLICT", "CONFLICT", "CONFLICT"]);
   });
 
+  it("appends nothing during the pause after a long step, and then all waiting writes in one record", () => {
+    const { n1: node, log } = servingAlone();
+    node.exec(write("put", "k0", row, "row"));
+    const [step] = stepsOf(write("delete", "k0", {}, ""));
+    assert.ok(step);
+    assert.equal(node.outcome(node.exec(batchOf("c", [{ ...step, condition: filter }]))), "CONFLICT");
+    const before = log.records.length;
+    const jobs = times(5, (at) => {
+      node.pass(1);
+      return node.exec(put(`z${at}`, 1));
+    });
+    assert.equal(log.records.length, before);
+    advance(node, () => jobs.every((job) => Array.isArray(node.outcome(job))));
+    assert.equal(log.records.length, before + 1);
+    node.exec(put("later", 1));
+    assert.equal(log.records.length, before + 2);
+  });
+
   it("does not evaluate a costly scan and a costly write of one message in one step", () => {
     const node = withRows(1);
     const [step] = stepsOf(write("delete", "k0", {}, ""));
