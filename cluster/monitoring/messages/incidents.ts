@@ -18,7 +18,11 @@ export const incidentMeanings: Readonly<Record<string, { readonly is: string; re
     is: "An internal error closed a replica, which reopens by itself",
     cure: "report the shardFailed line of the node's log as a bug",
   },
-  replicaRebuilt: { is: "A replica was rebuilt from another replica", cure: "" },
+  // No release raises this kind without a subtype, but a leader of 0.2 drops the subtype.
+  replicaRebuilt: {
+    is: "A leader of release 0.2 recorded an incident whose kind it did not know",
+    cure: "read the note",
+  },
   processTooOld: { is: "A node is older than the cluster version", cure: "stop its machine and upgrade it" },
   settingsUnreadable: {
     is: "Index definitions or quotas in the ledger are corrupt",

@@ -2,10 +2,11 @@
 
 import assert from "node:assert/strict";
 import { scrubTimer } from "../../../actors/node/scrub.js";
+import { subscriptionsTimer } from "../../../actors/node/subscriptions.js";
 import { createNode, type NodeMessage } from "../../../actors/node.js";
 import type { ShardMessage } from "../../../actors/shard/state.js";
 import { defaultTiming } from "../../../src/config/limits.js";
-import type { Effects } from "../../../src/kernel/effect.js";
+import type { Effect, Effects } from "../../../src/kernel/effect.js";
 import { seededRandom } from "../../../src/kernel/random.js";
 import type { LedgerEvent } from "../../../src/ledger/event.js";
 import { encodeLedgerRecord } from "../../../src/ledger/record.js";
@@ -43,10 +44,12 @@ function nodeOver(log: FakeLog) {
     });
   let seq = 0;
   let mayShare: boolean | undefined;
+  const effects: Effect[] = [];
   const mayShareAfter = (...events: LedgerEvent[]): boolean | undefined => {
     const bytes = encodeLedgerRecord({ term: 1, member: "c1", nonce: `${++seq}`, events });
     const place = { stream: streams.ledger(0), subject: subjects.ledger(0), pending: 0 };
     for (const effect of send({ kind: "followed", ...place, record: { seq, bytes, timeMs: 0 } })) {
+      effects.push(effect);
       const told = effect.kind === "tell" ? (effect.message as ShardMessage) : undefined;
       if (told?.kind === "assign") mayShare = told.assignment.mayShare;
     }
@@ -63,7 +66,7 @@ function nodeOver(log: FakeLog) {
     },
   );
   assert.equal(mayShare, true);
-  return { send, mayShareAfter };
+  return { send, mayShareAfter, effects };
 }
 
 /** Scrubs messages whose predecessors have the given sequences. */
@@ -85,6 +88,20 @@ describe("node: shared subjects", () => {
     assert.equal(mayShareAfter(down("n3", "0a")), true);
     assert.equal(mayShareAfter(...joins("n2", "1"), down("n2", "1")), false);
     assert.equal(mayShareAfter(...joins("n2", legacyIncarnation("2"))), true);
+  });
+
+  it("are all delivered until cluster version 3, and then only those of the node's replicas", () => {
+    const { send, mayShareAfter, effects } = nodeOver(new FakeLog());
+    const subscriptions = () =>
+      [...effects.splice(0), ...send({ kind: "woke", name: subscriptionsTimer })].flatMap((effect) =>
+        (effect.kind === "follow" || effect.kind === "refilter") && effect.stream === streams.log(0)
+          ? [[effect.kind, effect.subjects?.length]]
+          : [],
+      );
+    assert.deepEqual(subscriptions(), [["follow", undefined]]);
+    mayShareAfter({ kind: "clusterVersionRaised", version: 3 });
+    // The fragment's own subject, and a shared one for each of its two nodes.
+    assert.deepEqual(subscriptions(), [["refilter", 3]]);
   });
 
   it("are scrubbed: a missing and a damaged message are reported, a trimmed head is not", () => {
