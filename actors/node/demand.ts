@@ -2,7 +2,7 @@
 
 import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
 import type { CountedCell } from "../../src/load/counter.js";
-import { DemandMeter, demandDiffers } from "../../src/load/demand.js";
+import { type Demand, DemandMeter, demandDiffers } from "../../src/load/demand.js";
 import type { FragmentId } from "../../src/names/subjects.js";
 import { cellsByFragment, localPrimary, type MixState, readableReplicas } from "./mixes.js";
 
@@ -35,7 +35,8 @@ export function createDemandReporter(): (state: MixState, cells: readonly Counte
       }
       tracked.set(fragment, known);
       const demand = known.meter.note(byFragment.get(fragment) ?? [], spanMs, readableReplicas(state, view));
-      if (status.demand === undefined ? !known.meter.isReady() : !demandDiffers(status.demand, demand)) continue;
+      const isNews = (earlier: Demand): boolean => known.meter.isSettling() || demandDiffers(earlier, demand);
+      if (status.demand === undefined ? !known.meter.isReady() : !isNews(status.demand)) continue;
       statuses.set(fragment, { ...status, demand: { ...demand, to } });
       changed.add(fragment);
     }

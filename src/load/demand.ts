@@ -65,6 +65,11 @@ export class DemandMeter {
     return this.observedMs >= minObservedMs || (this.count >= minCount && !this.hasRejected);
   }
 
+  /** Whether the average is so recent that each interval still corrects it. */
+  isSettling(): boolean {
+    return this.count > 0 && 1000 * this.seconds < stepMs / 2;
+  }
+
   /** Records the fragment's load per client group in one interval. `copies` is the number of replicas serving reads. */
   note(cells: readonly CountedCell[], spanMs: number, copies: number): Demand {
     const work = cells.reduce((sum, cell) => sum + cell.work, 0);
@@ -82,12 +87,13 @@ export class DemandMeter {
     return this.demand();
   }
 
-  /** The shortest run of the latest intervals, of at least `minMs`, in which the load has changed. */
+  /** The shortest run of the latest intervals in which the load has fallen, or has risen for at least `minMs`. */
   private sinceStep(minMs: number): Interval[] | undefined {
     const run = { spanMs: 0, work: 0, count: 0 };
     for (let at = this.recent.length - 1; at >= 0; at--) {
       for (const field of ["spanMs", "work", "count"] as const) run[field] += this.recent[at]?.[field] ?? 0;
-      if (run.spanMs >= minMs && this.isStep(run)) return this.recent.slice(at);
+      const isRise = run.work * 1000 * this.seconds > this.localWork * run.spanMs;
+      if ((run.spanMs >= minMs || !isRise) && this.isStep(run)) return this.recent.slice(at);
     }
     return undefined;
   }
