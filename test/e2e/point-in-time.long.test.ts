@@ -68,9 +68,9 @@ describe("point-in-time restore", () => {
     for (let turn = 0; isRunning; turn++, await sleep(100)) {
       const table = turn % 2 === 0 ? "accounts" : "funds";
       const ids = (await db.cluster.fragments(table)).map(({ id }) => id);
-      const at = below(ids.length - 1);
-      const [left = 0, right = 0] = ids.slice(at);
       const kind = ids.length > 2 ? "merge" : "split";
+      // The first fragment may have shrunk to one key, which cannot be split.
+      const [left = 0, right = 0] = ids.slice(below(kind === "split" ? ids.length : ids.length - 1));
       try {
         await (kind === "split" ? db.admin.split({ table, fragment: left }) : db.admin.merge({ table, left, right }));
         reshapes[kind]++;
