@@ -174,6 +174,9 @@ export function seenBy(step: Step, seen: Seen): number {
 
 /** The strong operations of the history, by key. */
 export function registerOps(history: readonly Entry[], seen: Seen, lateTries = false): Map<Key, RegisterOp[]> {
+  const { seen: seenStrongly } = observationsOf(
+    history.filter(({ input }) => input.op === "write" || ("level" in input && input.level === "strong")),
+  );
   const byKey = new Map<Key, RegisterOp[]>();
   const add = (key: Key, op: RegisterOp): void => {
     const list = byKey.get(key);
@@ -184,7 +187,7 @@ export function registerOps(history: readonly Entry[], seen: Seen, lateTries = f
     const { input, output, ending } = entry;
     const when = { id: entry.id, client: entry.client, invokeNs: entry.invokeNs, returnNs: entry.returnNs };
     if (input.op === "write") {
-      addWrite(entry, input.steps, when, seen, lateTries, add);
+      addWrite(entry, input.steps, when, { seen, seenStrongly, history }, lateTries, add);
     } else if (ending === "ok" && output.op === "rows" && (input.op === "get" || input.op === "getMany")) {
       if (input.level !== "strong") continue;
       const keys = input.op === "get" ? [input.key] : input.keys;
@@ -200,7 +203,11 @@ function addWrite(
   entry: Entry,
   steps: readonly Step[],
   when: { id: number; client: number; invokeNs: number; returnNs: number },
-  seen: Seen,
+  {
+    seen,
+    seenStrongly,
+    history,
+  }: { readonly seen: Seen; readonly seenStrongly: Seen; readonly history: readonly Entry[] },
   lateTries: boolean,
   add: (key: Key, op: RegisterOp) => void,
 ): void {
@@ -216,9 +223,28 @@ function addWrite(
     for (const step of steps) add(step.key, { ...when, optional: false, kind: "refusal", step, code: output.code });
   if (ending === "fail" && !lateTries) return;
   // Batches are atomic: once one step is observed, all steps have taken effect.
-  const returnNs = steps.reduce((first, step) => Math.min(first, seenBy(step, seen)), Number.POSITIVE_INFINITY);
-  const open = { ...when, returnNs, optional: !Number.isFinite(returnNs) };
-  for (const step of steps) add(step.key, { ...open, kind: "write", step, version: undefined });
+  const firstIn = (reads: Seen): number => Math.min(...steps.map((step) => seenBy(step, reads)));
+  const [seenNs, strongNs] = [firstIn(seen), firstIn(seenStrongly)];
+  for (const step of steps) {
+    const returnNs = seenNs < strongNs ? Math.min(strongNs, visibleBy(history, step.key, seenNs)) : strongNs;
+    add(step.key, { ...when, returnNs, optional: !Number.isFinite(seenNs), kind: "write", step, version: undefined });
+  }
+}
+
+/**
+ * A follower may show a write before its primary has learned that it is stored. Strong reads must show it once a later
+ * write is acknowledged, and in the key's last read.
+ */
+function visibleBy(history: readonly Entry[], key: Key, seenNs: number): number {
+  let [writtenNs, lastReadNs] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY];
+  for (const { input, ending, invokeNs, returnNs } of history) {
+    if (ending !== "ok" || invokeNs <= seenNs) continue;
+    const reads = input.op === "get" ? [input.key] : input.op === "getMany" ? input.keys : [];
+    if (input.op === "write" && input.steps.some((step) => step.key === key)) writtenNs = Math.min(writtenNs, returnNs);
+    else if (reads.includes(key) && "level" in input && input.level === "strong")
+      lastReadNs = Math.max(lastReadNs, invokeNs - 1);
+  }
+  return lastReadNs < seenNs ? writtenNs : Math.min(writtenNs, lastReadNs);
 }
 
 /** Error codes that describe the state of the row rather than a failure of the cluster. */

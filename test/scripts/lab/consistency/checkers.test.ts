@@ -99,6 +99,30 @@ describe("linearizability per key", () => {
     get(at(2, 3), "k", row(7, "x")),
     get(at(4, 5), "k", undefined),
   );
+  good(
+    check,
+    "an unknown write that a follower showed before the primary did",
+    put(at(0, 1), "k", "x", "unknown"),
+    get(at(2, 3), "k", row(7, "x"), { level: "any" }),
+    get(at(4, 5), "k", undefined),
+    get(at(6, 7), "k", row(7, "x")),
+  );
+  bad(
+    check,
+    "an unknown write that a follower showed and the primary never did",
+    put(at(0, 1), "k", "x", "unknown"),
+    get(at(2, 3), "k", row(7, "x"), { level: "any" }),
+    get(at(4, 5), "k", undefined),
+  );
+  bad(
+    check,
+    "an unknown write that a follower showed before a write which it then replaced",
+    put(at(0, 1), "k", "x", "unknown"),
+    get(at(2, 3), "k", row(9, "x"), { level: "any" }),
+    put(at(4, 5), "k", "y", 8),
+    get(at(6, 7), "k", row(8, "y")),
+    get(at(8, 9), "k", row(9, "x")),
+  );
   bad(
     check,
     "a refused write that was seen",
