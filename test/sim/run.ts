@@ -166,7 +166,12 @@ export function run(options: RunOptions): Run {
   faults.start();
   fakeForecaster?.start();
   nodeStarter?.start();
-  world.clock.runUntil(world.clock.nowMs + options.seconds * 1000, () => world.thrown.length > 0);
+  const needed = Math.floor(options.seconds * neededPerSecond);
+  const runWhile = (isOpen: () => boolean): void =>
+    world.clock.runUntil(world.clock.nowMs + options.seconds * 1000, () => world.thrown.length > 0 || !isOpen());
+  runWhile(() => true);
+  // Faults may overlap so densely that few operations end. They then go on, for at most the same time again.
+  if (clients.history.length < needed) runWhile(() => clients.history.length < needed);
   faults.stop();
   fakeForecaster?.stop();
   nodeStarter?.stop();
@@ -213,7 +218,7 @@ export function run(options: RunOptions): Run {
     watched,
     services: [services.verdict(), ...transactions.verdicts(), people.verdict()],
     lateTries,
-    needed: Math.floor(options.seconds * neededPerSecond),
+    needed,
   });
   const verdicts = meter === undefined ? judged : [...judged, meter.verdict()];
   world.close();
