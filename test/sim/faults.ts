@@ -9,7 +9,8 @@ import type { Random } from "../../src/kernel/random.js";
 import type { LedgerEvent } from "../../src/ledger/event.js";
 import { decodeLedgerRecord } from "../../src/ledger/record.js";
 import type { ClusterView } from "../../src/ledger/view.js";
-import { fragmentOfSubject, isSharedLog, streams, subjects } from "../../src/names/subjects.js";
+import { segmentStart } from "../../src/names/log-segments.js";
+import { fragmentOfSubject, isSharedLog, segmentOfSubject, streams, subjects } from "../../src/names/subjects.js";
 import { damageLeft } from "./check/damage.js";
 import { compact } from "./compaction.js";
 import { calmHost } from "./host.js";
@@ -633,12 +634,12 @@ export class Faults {
     let belowSeq = Number.POSITIVE_INFINITY;
     for (const [subject, lastSeq] of lastOf) {
       if (isSharedLog(subject)) continue;
-      const fragment = fragmentOfSubject(subject);
+      const [fragment, start] = [fragmentOfSubject(subject), segmentStart(segmentOfSubject(subject))];
       belowSeq = Math.min(belowSeq, lastSeq);
       for (const store of stores) {
         const kept = store.get(metadataKey(fragment));
         const replica = kept === undefined ? undefined : decodeReplicaMetadata(fragment, kept);
-        if (replica !== undefined && isConsistent(replica)) belowSeq = Math.min(belowSeq, replica.seq);
+        if (replica !== undefined && isConsistent(replica)) belowSeq = Math.min(belowSeq, replica.seq - start);
       }
     }
     if (!Number.isFinite(belowSeq) || belowSeq <= (world.log.records(name)[0]?.seq ?? 0)) return false;
