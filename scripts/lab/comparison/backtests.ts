@@ -23,10 +23,10 @@ export function isWithinMargin({ policies }: Trace): boolean | undefined {
   return reactive && predictive && predictive.violations <= 1.05 * reactive.violations + 2;
 }
 
-/** Shows the scaling study if all traces have one, and otherwise the policies at a fixed node count. */
+/** Shows the scaling study if all traces have one, unless `--policies` asked for those at a fixed node count. */
 export function backtestReportOf(results: Backtests): string {
   const { traces } = results;
-  const isScaled = traces.every(({ scaling }) => scaling !== undefined);
+  const isScaled = !results.command.includes("--policies") && traces.every(({ scaling }) => scaling !== undefined);
   return `${originText(results)}\n\n${isScaled ? scalingTable(traces) : placementTable(traces)}`;
 }
 
