@@ -4,21 +4,21 @@
 // - Fitting never delays a sample.
 // - After a restart or takeover, a forecaster reads the history of its series from the roll-ups and the stream.
 
-import { limits } from "../src/config/limits.js";
-import { horizonsOf } from "../src/forecast/horizons.js";
-import type { Context } from "../src/kernel/context.js";
-import { dispatch, type Handlers } from "../src/kernel/dispatch.js";
-import type { ActorId, Effect, Effects, Request, WorldMessage } from "../src/kernel/effect.js";
-import { type Actor, none } from "../src/kernel/effect.js";
-import type { Hash } from "../src/kernel/hash.js";
-import { rejected } from "../src/kernel/rejected.js";
-import { countingTickets } from "../src/kernel/tickets.js";
-import type { LedgerEvent } from "../src/ledger/event.js";
-import { createTail } from "../src/ledger/tail.js";
-import type { ClusterView } from "../src/ledger/view.js";
-import { streams, subjects } from "../src/names/subjects.js";
-import type { ForecasterAlive } from "../src/protocol/forecast.js";
-import { decodeAlive, decodeNews } from "../src/protocol/forecast-codec.js";
+import type { ForecasterAlive } from "../src/api/protocol/forecast.js";
+import { decodeAlive, decodeNews } from "../src/api/protocol/forecast-codec.js";
+import { limits } from "../src/base/config/limits.js";
+import type { Context } from "../src/base/kernel/context.js";
+import { dispatch, type Handlers } from "../src/base/kernel/dispatch.js";
+import type { ActorId, Effect, Effects, Request, WorldMessage } from "../src/base/kernel/effect.js";
+import { type Actor, none } from "../src/base/kernel/effect.js";
+import type { Hash } from "../src/base/kernel/hash.js";
+import { rejected } from "../src/base/kernel/rejected.js";
+import { countingTickets } from "../src/base/kernel/tickets.js";
+import { streams, subjects } from "../src/base/names/subjects.js";
+import type { LedgerEvent } from "../src/control/ledger/event.js";
+import { createTail } from "../src/control/ledger/tail.js";
+import type { ClusterView } from "../src/control/ledger/view.js";
+import { horizonsOf } from "../src/prediction/forecast/horizons.js";
 import { dropTable } from "./forecaster/adopt.js";
 import { drawSums, onForecastRequest, type SumJob, sumTimer } from "./forecaster/answers.js";
 import { BlockPool } from "./forecaster/block-pool.js";

@@ -3,9 +3,12 @@
 // - It acts only under its lease. Safety comes from fencing its appends by the ledger sequence (I8).
 // - A change is in the ledger before the reply that reports it is sent (I1).
 
-import { limits } from "../src/config/limits.js";
-import { createAppender } from "../src/kernel/appender.js";
-import type { Context } from "../src/kernel/context.js";
+import { decodeAdminRequest } from "../src/api/protocol/admin-codec.js";
+import { decodeHeartbeat, decodeHostDied, isRenewal } from "../src/api/protocol/control.js";
+import { salvageHeartbeat } from "../src/api/protocol/heartbeat-salvage.js";
+import { limits } from "../src/base/config/limits.js";
+import { createAppender } from "../src/base/kernel/appender.js";
+import type { Context } from "../src/base/kernel/context.js";
 import {
   type Actor,
   type ActorId,
@@ -14,17 +17,14 @@ import {
   none,
   type Request,
   type WorldMessage,
-} from "../src/kernel/effect.js";
-import { type Fault, fault } from "../src/kernel/fault.js";
-import type { Hash } from "../src/kernel/hash.js";
-import { ReferenceClock } from "../src/kernel/reference-clock.js";
-import { rejected } from "../src/kernel/rejected.js";
-import { countingTickets } from "../src/kernel/tickets.js";
-import { createTail } from "../src/ledger/tail.js";
-import { streams, subjects } from "../src/names/subjects.js";
-import { decodeAdminRequest } from "../src/protocol/admin-codec.js";
-import { decodeHeartbeat, decodeHostDied, isRenewal } from "../src/protocol/control.js";
-import { salvageHeartbeat } from "../src/protocol/heartbeat-salvage.js";
+} from "../src/base/kernel/effect.js";
+import { type Fault, fault } from "../src/base/kernel/fault.js";
+import type { Hash } from "../src/base/kernel/hash.js";
+import { ReferenceClock } from "../src/base/kernel/reference-clock.js";
+import { rejected } from "../src/base/kernel/rejected.js";
+import { countingTickets } from "../src/base/kernel/tickets.js";
+import { streams, subjects } from "../src/base/names/subjects.js";
+import { createTail } from "../src/control/ledger/tail.js";
 import { announceChoice, onNoted } from "./leader/choice-note.js";
 import { writeNextRecord } from "./leader/commit-loop.js";
 import { type LeaderConfig, leaderConfigError } from "./leader/config.js";

@@ -1,26 +1,26 @@
 // The node actor. It starts and stops shards according to the ledger, delivers log records to them and collects their
 // results. All decisions about data are made by the shards.
 
-import { limits } from "../src/config/limits.js";
-import { supports } from "../src/config/versions.js";
-import { RecentSamples } from "../src/health/recent-samples.js";
-import type { Context } from "../src/kernel/context.js";
-import { dispatch, type Handlers } from "../src/kernel/dispatch.js";
-import type { Actor, Effects, Request } from "../src/kernel/effect.js";
-import { fault } from "../src/kernel/fault.js";
-import { IdMap } from "../src/kernel/id-map.js";
-import { rejected } from "../src/kernel/rejected.js";
-import { countingTickets } from "../src/kernel/tickets.js";
-import type { LedgerEvent } from "../src/ledger/event.js";
-import { StoredView } from "../src/ledger/stored-view.js";
-import { createTail } from "../src/ledger/tail.js";
-import { createCapacityMeter } from "../src/load/capacity.js";
-import { utilizationOf } from "../src/load/capacity-report.js";
-import { spareReadsOf } from "../src/load/disk.js";
-import { QueryStatistics } from "../src/load/query-statistics.js";
-import { SharedReader } from "../src/log/shared-reader.js";
-import { type FragmentId, subjects } from "../src/names/subjects.js";
-import { decodePeerRequest, type PeerAnswer } from "../src/protocol/peer.js";
+import { decodePeerRequest, type PeerAnswer } from "../src/api/protocol/peer.js";
+import { limits } from "../src/base/config/limits.js";
+import { supports } from "../src/base/config/versions.js";
+import type { Context } from "../src/base/kernel/context.js";
+import { dispatch, type Handlers } from "../src/base/kernel/dispatch.js";
+import type { Actor, Effects, Request } from "../src/base/kernel/effect.js";
+import { fault } from "../src/base/kernel/fault.js";
+import { IdMap } from "../src/base/kernel/id-map.js";
+import { rejected } from "../src/base/kernel/rejected.js";
+import { countingTickets } from "../src/base/kernel/tickets.js";
+import { type FragmentId, subjects } from "../src/base/names/subjects.js";
+import { RecentSamples } from "../src/control/health/recent-samples.js";
+import type { LedgerEvent } from "../src/control/ledger/event.js";
+import { StoredView } from "../src/control/ledger/stored-view.js";
+import { createTail } from "../src/control/ledger/tail.js";
+import { createCapacityMeter } from "../src/prediction/load/capacity.js";
+import { utilizationOf } from "../src/prediction/load/capacity-report.js";
+import { spareReadsOf } from "../src/prediction/load/disk.js";
+import { QueryStatistics } from "../src/prediction/load/query-statistics.js";
+import { SharedReader } from "../src/replication/log/shared-reader.js";
 import { accessOf } from "./node/access.js";
 import { admissionTimer, createAdmissionState, onAdmissionTimer, startQueued } from "./node/admission.js";
 import { CacheWarmer } from "./node/cache-warmer.js";

@@ -5,12 +5,12 @@
 // - A write is retried only with its original request id, so it is never applied twice (I5).
 // - The client library runs the same actor as an `edge` router, which fetches its views from the cluster's routers.
 
-import type { Context } from "../src/kernel/context.js";
-import { dispatch, type Handlers } from "../src/kernel/dispatch.js";
-import type { Effect, Effects } from "../src/kernel/effect.js";
-import { type Actor, none } from "../src/kernel/effect.js";
-import type { Hash } from "../src/kernel/hash.js";
-import { countingTickets } from "../src/kernel/tickets.js";
+import type { Context } from "../src/base/kernel/context.js";
+import { dispatch, type Handlers } from "../src/base/kernel/dispatch.js";
+import type { Effect, Effects } from "../src/base/kernel/effect.js";
+import { type Actor, none } from "../src/base/kernel/effect.js";
+import type { Hash } from "../src/base/kernel/hash.js";
+import { countingTickets } from "../src/base/kernel/tickets.js";
 import { type ClusterRequests, createClusterRequests } from "./router/cluster-requests.js";
 import type { RouterConfig } from "./router/config.js";
 import { createCoreViews } from "./router/core-views.js";

@@ -3,19 +3,19 @@
 // - Every replica applies the same records in the same order (I4), one commit each (I6).
 // The handlers are in `shard/`.
 
-import { limits } from "../src/config/limits.js";
-import { metadataKey } from "../src/fragment/layout.js";
-import { decodeReplicaMetadata, emptyReplica } from "../src/fragment/replica.js";
-import type { Context } from "../src/kernel/context.js";
-import { dispatch, type Handlers } from "../src/kernel/dispatch.js";
-import { type Actor, type Effect, type Effects, none } from "../src/kernel/effect.js";
-import { countingTickets } from "../src/kernel/tickets.js";
-import { FragmentReader } from "../src/log/fragment-reader.js";
-import { createSegmentAppender } from "../src/log/segment-appender.js";
-import { segmentLog } from "../src/names/log-segments.js";
-import type { PeerAnswer } from "../src/protocol/peer.js";
-import type { Op } from "../src/query/exec.js";
-import type { PositionRange } from "../src/table/table.js";
+import type { PeerAnswer } from "../src/api/protocol/peer.js";
+import { limits } from "../src/base/config/limits.js";
+import type { Context } from "../src/base/kernel/context.js";
+import { dispatch, type Handlers } from "../src/base/kernel/dispatch.js";
+import { type Actor, type Effect, type Effects, none } from "../src/base/kernel/effect.js";
+import { countingTickets } from "../src/base/kernel/tickets.js";
+import { segmentLog } from "../src/base/names/log-segments.js";
+import { metadataKey } from "../src/data/fragment/layout.js";
+import { decodeReplicaMetadata, emptyReplica } from "../src/data/fragment/replica.js";
+import type { Op } from "../src/data/query/exec.js";
+import type { PositionRange } from "../src/data/table/table.js";
+import { FragmentReader } from "../src/replication/log/fragment-reader.js";
+import { createSegmentAppender } from "../src/replication/log/segment-appender.js";
 import { deadlinePassed, refuse, reportedTogether } from "./shard/answer.js";
 import { onDurable } from "./shard/apply.js";
 import { takeWatcher } from "./shard/changes.js";

@@ -15,7 +15,7 @@ import { bundle, removeBundle } from "./bundle.mjs";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..");
 const dist = join(root, "dist");
-const folders = ["src", "actors", "cluster", "scripts", "test"];
+const folders = ["src", "actors", "cluster", "scripts", "tools/lab", "test"];
 const projects = ["tsconfig.json", "cluster/dashboard/browser/tsconfig.json"];
 const bundler = "scripts/bundle.mjs";
 const commands = ["scripts/foreshard.js", "scripts/start.js"];

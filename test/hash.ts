@@ -1,7 +1,7 @@
 // The hash used by tests: the same WebAssembly xxHash as in production.
 
 import xxhash from "xxhash-wasm";
-import type { Hash } from "../src/kernel/hash.js";
+import type { Hash } from "../src/base/kernel/hash.js";
 
 const api = await xxhash();
 

@@ -1,7 +1,7 @@
 // Assertions that unwrap a successful result or check an expected error.
 
 import assert from "node:assert/strict";
-import type { Fault, FaultCode, Result } from "../src/kernel/fault.js";
+import type { Fault, FaultCode, Result } from "../src/base/kernel/fault.js";
 
 export function must<T>(result: Result<T>): T {
   if (!result.ok) throw new Error(`${result.fault.code}: ${result.fault.message}`);

@@ -1,9 +1,9 @@
 // Supplies the simulated leader with the next day's load of each time-shifted series, from the completed slots only.
 // Special days are not applied.
 
-import { dayAheadHistorySteps, dayAheadSteps, forecastDayAhead } from "../../src/forecast/day-ahead.js";
-import type { DayLoads } from "../../src/plan/loads.js";
-import { dayMs } from "../../src/text/time-zone.js";
+import { dayMs } from "../../src/base/text/time-zone.js";
+import type { DayLoads } from "../../src/control/plan/loads.js";
+import { dayAheadHistorySteps, dayAheadSteps, forecastDayAhead } from "../../src/prediction/forecast/day-ahead.js";
 import type { Demand } from "./demand.js";
 
 const stepMs = dayMs / dayAheadSteps;

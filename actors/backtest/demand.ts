@@ -4,8 +4,8 @@
 // - The demand is deterministic and includes each series' whole load.
 // - Loads are scaled so that the total peaks at `peakQps` (the 99.9th percentile of slots).
 
-import type { SpecialCalendar } from "../../src/forecast/calendar.js";
-import { seededRandom } from "../../src/kernel/random.js";
+import { seededRandom } from "../../src/base/kernel/random.js";
+import type { SpecialCalendar } from "../../src/prediction/forecast/calendar.js";
 
 /** Special days, and the time at which a series begins. */
 export interface SeriesCalendar {

@@ -1,10 +1,10 @@
 // Supplies the simulated leader with recent load and forecasts, through the same cache that a real leader uses.
 // - A forecast is trusted no earlier than one from a forecaster started with the run would be.
 
-import type { Policy } from "../../src/config/policy.js";
-import { quantileCount } from "../../src/forecast/quantiles.js";
-import type { Loads } from "../../src/plan/loads.js";
-import { quietForecaster, type SeriesNews } from "../../src/protocol/forecast.js";
+import { quietForecaster, type SeriesNews } from "../../src/api/protocol/forecast.js";
+import type { Policy } from "../../src/base/config/policy.js";
+import type { Loads } from "../../src/control/plan/loads.js";
+import { quantileCount } from "../../src/prediction/forecast/quantiles.js";
 import { createForecastCache } from "../forecaster/forecast-cache.js";
 import { buildLoadForecast, type LoadForecast, type Steps } from "../leader/planner/load-forecast.js";
 import { createDaySource } from "./day-source.js";

@@ -3,7 +3,7 @@
 // - Fragments have no forecasts of their own: a share of a series gets that share of its forecast.
 // - Lane forecasts are evaluated by the leader's production code.
 
-import type { DayLoads, Held, Loads } from "../../src/plan/loads.js";
+import type { DayLoads, Held, Loads } from "../../src/control/plan/loads.js";
 import type { DemandPart } from "./demand.js";
 
 export interface Mix {

@@ -3,10 +3,10 @@
 // - If static placement never violates the latency objective, there is nothing to choose and no forecasts are computed.
 // - The first days only train the forecasters and are not scored.
 
-import { changedPolicy } from "../../src/config/policy-change.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import { joinCurves, type LoadCurves } from "../../src/load/curves.js";
-import type { PolicyTrial, PolicyTrialInput, Served, TriedPolicy } from "../../src/plan/policy-choice.js";
+import { changedPolicy } from "../../src/base/config/policy-change.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import type { PolicyTrial, PolicyTrialInput, Served, TriedPolicy } from "../../src/control/plan/policy-choice.js";
+import { joinCurves, type LoadCurves } from "../../src/prediction/load/curves.js";
 import { between, type Demand, fillGaps } from "./demand.js";
 import { recordForecasts } from "./recorded-forecasts.js";
 import { runBacktest } from "./run.js";

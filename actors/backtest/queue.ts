@@ -3,8 +3,8 @@
 // - Requests that would wait longer than the default latency objective count as not served.
 // - Latency grows with load, and never falls when capacity is reduced.
 
-import { limits } from "../../src/config/limits.js";
-import { headroom } from "../../src/load/capacity.js";
+import { limits } from "../../src/base/config/limits.js";
+import { headroom } from "../../src/prediction/load/capacity.js";
 
 export interface QueueResult {
   /** Requests left waiting. */

@@ -3,13 +3,20 @@
 // - One forecast serves all parts of a series, scaled by their shares.
 // - Forecasts do not depend on the policy, so they are computed once, in shared memory.
 
-import { CalendarIndex } from "../../src/forecast/calendar.js";
-import { medianIndex, quantileCount, quantileLevels } from "../../src/forecast/quantiles.js";
-import { cellsOf, createRanks, noteActual, noteForecast } from "../../src/forecast/ranks.js";
-import { fitSeries } from "../../src/forecast/rebuild.js";
-import { createSeries, forecast, isRefitDue, observe, record, type SeriesRecord } from "../../src/forecast/series.js";
-import { SpecialDays } from "../../src/forecast/special-days.js";
-import type { RecordNews } from "../../src/protocol/forecast.js";
+import type { RecordNews } from "../../src/api/protocol/forecast.js";
+import { CalendarIndex } from "../../src/prediction/forecast/calendar.js";
+import { medianIndex, quantileCount, quantileLevels } from "../../src/prediction/forecast/quantiles.js";
+import { cellsOf, createRanks, noteActual, noteForecast } from "../../src/prediction/forecast/ranks.js";
+import { fitSeries } from "../../src/prediction/forecast/rebuild.js";
+import {
+  createSeries,
+  forecast,
+  isRefitDue,
+  observe,
+  record,
+  type SeriesRecord,
+} from "../../src/prediction/forecast/series.js";
+import { SpecialDays } from "../../src/prediction/forecast/special-days.js";
 import type { Series } from "./demand.js";
 
 export const forecastSteps = 12;

@@ -2,9 +2,9 @@
 // - Runs are deterministic.
 // - Decisions use only past observations, except with oracle forecasts.
 
-import type { Policy } from "../../src/config/policy.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import { planRound } from "../../src/plan/plan.js";
+import type { Policy } from "../../src/base/config/policy.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import { planRound } from "../../src/control/plan/plan.js";
 import { stepsAt } from "../leader/planner/load-forecast.js";
 import type { Demand } from "./demand.js";
 import { createForecastSource, earlierSlots } from "./forecast-source.js";

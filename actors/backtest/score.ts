@@ -2,7 +2,7 @@
 // there is no history, are also counted separately.
 // - A window is a violation if its p99 latency exceeds the default objective or any request is rejected.
 
-import { limits } from "../../src/config/limits.js";
+import { limits } from "../../src/base/config/limits.js";
 import type { ForecastInterval } from "./forecast-source.js";
 import type { QueueResult } from "./queue.js";
 import type { ClusterShape, StartedAction } from "./simulated-cluster.js";

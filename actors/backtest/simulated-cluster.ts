@@ -3,13 +3,13 @@
 //   capacity on both nodes.
 // - Impossible actions (the fragment is already moving, the destination has a replica) are ignored.
 
-import type { Policy } from "../../src/config/policy.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import { placeFragments } from "../../src/placement/place.js";
-import type { Action } from "../../src/plan/action.js";
-import { type PendingMove, type PlanFragment, placesAfter } from "../../src/plan/input.js";
-import { PeakMemory } from "../../src/plan/peaks.js";
-import { createRing } from "../../src/ring/ring.js";
+import type { Policy } from "../../src/base/config/policy.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import { placeFragments } from "../../src/control/placement/place.js";
+import { createRing } from "../../src/control/placement/ring.js";
+import type { Action } from "../../src/control/plan/action.js";
+import { type PendingMove, type PlanFragment, placesAfter } from "../../src/control/plan/input.js";
+import { PeakMemory } from "../../src/control/plan/peaks.js";
 import type { Demand } from "./demand.js";
 import { joined, type Mix, mixOf, scaled } from "./mix.js";
 

@@ -1,13 +1,13 @@
 // Adopts and drops series. An adopted series is empty, or has a history from which a worker thread rebuilds its models.
 
-import { limits } from "../../src/config/limits.js";
-import { createReliability } from "../../src/forecast/declared-demand.js";
-import { firstSlot, historyCount } from "../../src/forecast/history.js";
-import { createRanks } from "../../src/forecast/ranks.js";
-import type { Context } from "../../src/kernel/context.js";
-import { numberOf } from "../../src/ledger/fold.js";
-import { partsOfKey, type SeriesKey } from "../../src/load/aggregator.js";
-import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type FragmentId, partitionOfFragment } from "../../src/base/names/subjects.js";
+import { numberOf } from "../../src/control/ledger/fold.js";
+import { createReliability } from "../../src/prediction/forecast/declared-demand.js";
+import { firstSlot, historyCount } from "../../src/prediction/forecast/history.js";
+import { createRanks } from "../../src/prediction/forecast/ranks.js";
+import { partsOfKey, type SeriesKey } from "../../src/prediction/load/aggregator.js";
 import { emptySeries, enqueue, undeclaredHistory } from "./fits.js";
 import { publishDeclared } from "./publish.js";
 import { specialDaysFor } from "./special-days.js";

@@ -1,9 +1,9 @@
 // Applies past splits and merges to stored load history, which names each fragment as it was at the time.
 
-import type { PastReshape } from "../../src/ledger/reshape.js";
-import { mergeValues, splitValues } from "../../src/load/inherit.js";
-import type { PastStretch } from "../../src/load/past.js";
-import type { FragmentId } from "../../src/names/subjects.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import type { PastReshape } from "../../src/control/ledger/reshape.js";
+import { mergeValues, splitValues } from "../../src/prediction/load/inherit.js";
+import type { PastStretch } from "../../src/prediction/load/past.js";
 
 /** For each fragment that was split or merged, the fragments that have its rows now. `reshapes` is oldest first. */
 export function heirsOf(reshapes: readonly PastReshape[]): ReadonlyMap<FragmentId, readonly FragmentId[]> {

@@ -2,19 +2,19 @@
 // jointly sampled load trajectories. Large totals are computed a few series per step.
 // - Pending queries are bounded; further ones are rejected with OVERLOADED.
 
-import { limits } from "../../src/config/limits.js";
-import { horizonNames } from "../../src/forecast/horizons.js";
-import { addPaths, emptySum, maxQuantiles, type PathSum, sumQuantiles } from "../../src/forecast/paths.js";
-import { courseOf, peakTenantOf } from "../../src/forecast/peak-tenant.js";
-import { quantileCount, quantileLevels } from "../../src/forecast/quantiles.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, Request } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import { isTenantGroup } from "../../src/load/tenant-group.js";
-import type { ForecastQuery, RecordNews } from "../../src/protocol/forecast.js";
-import { decodeForecastQuery } from "../../src/protocol/forecast-codec.js";
+import type { ForecastQuery, RecordNews } from "../../src/api/protocol/forecast.js";
+import { decodeForecastQuery } from "../../src/api/protocol/forecast-codec.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effect, Effects, Request } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import { horizonNames } from "../../src/prediction/forecast/horizons.js";
+import { addPaths, emptySum, maxQuantiles, type PathSum, sumQuantiles } from "../../src/prediction/forecast/paths.js";
+import { courseOf, peakTenantOf } from "../../src/prediction/forecast/peak-tenant.js";
+import { quantileCount, quantileLevels } from "../../src/prediction/forecast/quantiles.js";
+import { isTenantGroup } from "../../src/prediction/load/tenant-group.js";
 import { type CachedForecast, pathsOf } from "./forecast-cache.js";
 import type { ForecasterState } from "./state.js";
 import { turnTuning } from "./tuning.js";

@@ -1,8 +1,8 @@
 // Reuses the memory blocks of series, because V8 lets tens of megabytes of discarded blocks accumulate.
 // Invariant: a block belongs to one lane, to one worker job, or to the pool.
 
-import { type SeriesShape, seriesBytes } from "../../src/forecast/series.js";
-import type { SeriesState } from "../../src/forecast/series-state.js";
+import { type SeriesShape, seriesBytes } from "../../src/prediction/forecast/series.js";
+import type { SeriesState } from "../../src/prediction/forecast/series-state.js";
 import { fitTuning } from "./tuning.js";
 
 export class BlockPool {

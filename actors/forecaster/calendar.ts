@@ -1,7 +1,7 @@
 // Caches the schedule windows of load profiles per period of time.
 
-import type { Profile, ProfileWindow } from "../../src/forecast/profile.js";
-import { coveredShare, windowsOf } from "../../src/forecast/profile.js";
+import type { Profile, ProfileWindow } from "../../src/prediction/forecast/profile.js";
+import { coveredShare, windowsOf } from "../../src/prediction/forecast/profile.js";
 
 /** Length of a cached period. */
 const stretchMs = 1_800_000;

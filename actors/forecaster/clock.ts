@@ -2,10 +2,10 @@
 // - Slots close only once, so without this every sample would be too old until the clock had caught up.
 // - A jump forward needs no handling: it is a gap in the history.
 
-import type { Horizon } from "../../src/forecast/horizons.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Effects, none } from "../../src/kernel/effect.js";
-import { createLoadAggregator, type LoadAggregator } from "../../src/load/aggregator.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effects, none } from "../../src/base/kernel/effect.js";
+import type { Horizon } from "../../src/prediction/forecast/horizons.js";
+import { createLoadAggregator, type LoadAggregator } from "../../src/prediction/load/aggregator.js";
 import { dropEntry } from "./adopt.js";
 import { reassignSeries } from "./ingest.js";
 import type { ForecasterState } from "./state.js";

@@ -2,15 +2,15 @@
 // - It is published periodically and unconditionally, so a new leader has it within an hour.
 // - A worker thread compresses the histories.
 
-import { lastValues } from "../../src/forecast/history.js";
-import { horizonNames } from "../../src/forecast/horizons.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { type LoadCurves, maxCurveParts, maxCurveSlots, type PastSeries } from "../../src/load/curves.js";
-import { subjects } from "../../src/names/subjects.js";
-import type { ForecastNews } from "../../src/protocol/forecast.js";
-import { encodeNews } from "../../src/protocol/forecast-codec.js";
+import type { ForecastNews } from "../../src/api/protocol/forecast.js";
+import { encodeNews } from "../../src/api/protocol/forecast-codec.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effect, Effects, WorldMessage } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { lastValues } from "../../src/prediction/forecast/history.js";
+import { horizonNames } from "../../src/prediction/forecast/horizons.js";
+import { type LoadCurves, maxCurveParts, maxCurveSlots, type PastSeries } from "../../src/prediction/load/curves.js";
 import type { ForecasterState } from "./state.js";
 import { stateNews } from "./status.js";
 

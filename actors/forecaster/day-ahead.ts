@@ -1,9 +1,14 @@
 // Computes a series' forecast for the next day, with its special days and declared demand.
 
-import { type DayAhead, dayAheadHistorySteps, dayAheadSteps, forecastDayAhead } from "../../src/forecast/day-ahead.js";
-import { initialTrust } from "../../src/forecast/declared-demand.js";
-import { type History, lastSlot, lastValues } from "../../src/forecast/history.js";
-import { daySlots } from "../../src/forecast/horizons.js";
+import {
+  type DayAhead,
+  dayAheadHistorySteps,
+  dayAheadSteps,
+  forecastDayAhead,
+} from "../../src/prediction/forecast/day-ahead.js";
+import { initialTrust } from "../../src/prediction/forecast/declared-demand.js";
+import { type History, lastSlot, lastValues } from "../../src/prediction/forecast/history.js";
+import { daySlots } from "../../src/prediction/forecast/horizons.js";
 import { declaredIn } from "./profiles.js";
 import type { Entry, ForecasterState, Lane } from "./state.js";
 

@@ -3,11 +3,14 @@
 // - If a batch fails or times out, its series miss one fit and keep forecasting.
 // - Under overload, series are fitted less often. Each is queued at most once, and the queue length is reported.
 
-import { inheritRecord } from "../../src/forecast/accuracy.js";
-import { createReliability, replayDeclared } from "../../src/forecast/declared-demand.js";
-import { isSeen, lastSlot, valueAt } from "../../src/forecast/history.js";
-import { copyPrior, type PooledPrior } from "../../src/forecast/pooled-prior.js";
-import { forgetRanks, noteActual, type RankRing, takeRanks } from "../../src/forecast/ranks.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects, WorldMessage } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { inheritRecord } from "../../src/prediction/forecast/accuracy.js";
+import { createReliability, replayDeclared } from "../../src/prediction/forecast/declared-demand.js";
+import { isSeen, lastSlot, valueAt } from "../../src/prediction/forecast/history.js";
+import { copyPrior, type PooledPrior } from "../../src/prediction/forecast/pooled-prior.js";
+import { forgetRanks, noteActual, type RankRing, takeRanks } from "../../src/prediction/forecast/ranks.js";
 import {
   createSeriesIn,
   observe,
@@ -16,12 +19,9 @@ import {
   record,
   type SeriesShape,
   unpackSeries,
-} from "../../src/forecast/series.js";
-import type { SeriesState } from "../../src/forecast/series-state.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import type { PastStretch } from "../../src/load/past.js";
+} from "../../src/prediction/forecast/series.js";
+import type { SeriesState } from "../../src/prediction/forecast/series-state.js";
+import type { PastStretch } from "../../src/prediction/load/past.js";
 import { onPooled, priorFor, pumpPools, type TableRef } from "./priors.js";
 import { declaredIn, profilesOf, undeclaredLoad } from "./profiles.js";
 import { publish, publishDeclared, publishForecast } from "./publish.js";

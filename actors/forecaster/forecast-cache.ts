@@ -2,12 +2,12 @@
 // - An older forecast never replaces a newer one.
 // - Entries expire unless refreshed, and their number is bounded.
 
-import type { DayAhead } from "../../src/forecast/day-ahead.js";
-import { drawPaths, type SeriesPaths } from "../../src/forecast/paths.js";
-import { pathCount, putCells } from "../../src/forecast/ranks.js";
-import { type SeriesKey, seriesKey } from "../../src/load/aggregator.js";
-import type { FragmentId } from "../../src/names/subjects.js";
-import type { ForecasterState, ForecastNews, SeriesNews } from "../../src/protocol/forecast.js";
+import type { ForecasterState, ForecastNews, SeriesNews } from "../../src/api/protocol/forecast.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import type { DayAhead } from "../../src/prediction/forecast/day-ahead.js";
+import { drawPaths, type SeriesPaths } from "../../src/prediction/forecast/paths.js";
+import { pathCount, putCells } from "../../src/prediction/forecast/ranks.js";
+import { type SeriesKey, seriesKey } from "../../src/prediction/load/aggregator.js";
 
 export interface CachedForecast {
   readonly key: SeriesKey;

@@ -3,15 +3,15 @@
 // - Membership determines who owns a series; the owner reads its history from the stream once.
 // - A series is dropped when its fragment is gone, or when it has been idle for the length of the history.
 
-import { limits } from "../../src/config/limits.js";
-import { horizonNames } from "../../src/forecast/horizons.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Effect, type Effects, type LogRecord, none } from "../../src/kernel/effect.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import { partsOfKey, type SeriesKey, type Slot, seriesKey } from "../../src/load/aggregator.js";
-import { decodeSample } from "../../src/load/sample.js";
-import { surplusTenantSeries } from "../../src/load/tenant-series.js";
-import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effect, type Effects, type LogRecord, none } from "../../src/base/kernel/effect.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import { type FragmentId, partitionOfFragment } from "../../src/base/names/subjects.js";
+import { horizonNames } from "../../src/prediction/forecast/horizons.js";
+import { partsOfKey, type SeriesKey, type Slot, seriesKey } from "../../src/prediction/load/aggregator.js";
+import { decodeSample } from "../../src/prediction/load/sample.js";
+import { surplusTenantSeries } from "../../src/prediction/load/tenant-series.js";
 import { dropEntry } from "./adopt.js";
 import { rateOf } from "./learn.js";
 import { createReplay, type Replayed } from "./replay.js";

@@ -4,16 +4,16 @@
 // - A tenant's series goes only to the pieces that can hold its keys. Other series are divided by the measured load.
 // - An heir whose parent belongs to another forecaster starts from the published values, and then reads the rest.
 
-import { horizonSteps } from "../../src/forecast/horizons.js";
-import { modelNames } from "../../src/forecast/models/registry.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Effects, none } from "../../src/kernel/effect.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { partsOfKey, type SeriesKey, seriesKey } from "../../src/load/aggregator.js";
-import { mergeValues, splitValues } from "../../src/load/inherit.js";
-import type { PastStretch } from "../../src/load/past.js";
-import type { FragmentId } from "../../src/names/subjects.js";
-import type { SeriesNews } from "../../src/protocol/forecast.js";
+import type { SeriesNews } from "../../src/api/protocol/forecast.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effects, none } from "../../src/base/kernel/effect.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { horizonSteps } from "../../src/prediction/forecast/horizons.js";
+import { modelNames } from "../../src/prediction/forecast/models/registry.js";
+import { partsOfKey, type SeriesKey, seriesKey } from "../../src/prediction/load/aggregator.js";
+import { mergeValues, splitValues } from "../../src/prediction/load/inherit.js";
+import type { PastStretch } from "../../src/prediction/load/past.js";
 import { adopt, dropEntry } from "./adopt.js";
 import { enqueue, withoutDeclaredDemand } from "./fits.js";
 import { readPast } from "./ingest.js";

@@ -2,13 +2,13 @@
 // - A series learns its observations in slot order.
 // - Observations are buffered while a series is being rebuilt.
 
-import { limits } from "../../src/config/limits.js";
-import { lastSlot, slotsPushed } from "../../src/forecast/history.js";
-import { noteActual } from "../../src/forecast/ranks.js";
-import { isRefitDue, observe } from "../../src/forecast/series.js";
-import type { Context } from "../../src/kernel/context.js";
-import { rateIn, type Slot } from "../../src/load/aggregator.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { lastSlot, slotsPushed } from "../../src/prediction/forecast/history.js";
+import { noteActual } from "../../src/prediction/forecast/ranks.js";
+import { isRefitDue, observe } from "../../src/prediction/forecast/series.js";
+import { rateIn, type Slot } from "../../src/prediction/load/aggregator.js";
 import { enqueue } from "./fits.js";
 import { undeclaredLoad } from "./profiles.js";
 import { publishForecast } from "./publish.js";

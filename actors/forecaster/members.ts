@@ -2,9 +2,9 @@
 // - In each member's view a series has one owner. A join or leave moves only that member's series.
 // - Two members may briefly own the same series. They publish the same forecast, and readers use the newest.
 
-import type { Hash } from "../../src/kernel/hash.js";
-import type { SeriesKey } from "../../src/load/aggregator.js";
-import type { ForecasterAlive } from "../../src/protocol/forecast.js";
+import type { ForecasterAlive } from "../../src/api/protocol/forecast.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import type { SeriesKey } from "../../src/prediction/load/aggregator.js";
 import { memberTuning } from "./tuning.js";
 
 const utf8 = new TextEncoder();

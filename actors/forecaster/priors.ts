@@ -3,14 +3,21 @@
 // - Computing a prior replays a bounded number of slots, however many series exist, and costs nothing per sample.
 // - The same series in the same state give the same prior.
 
-import { firstSlot, historyCount, isSeen, lastSlot, slotsPushed, valueAt } from "../../src/forecast/history.js";
-import type { PooledPrior } from "../../src/forecast/pooled-prior.js";
-import type { SeriesShape } from "../../src/forecast/series.js";
-import type { SeriesState } from "../../src/forecast/series-state.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects, WorldMessage } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import {
+  firstSlot,
+  historyCount,
+  isSeen,
+  lastSlot,
+  slotsPushed,
+  valueAt,
+} from "../../src/prediction/forecast/history.js";
+import type { PooledPrior } from "../../src/prediction/forecast/pooled-prior.js";
+import type { SeriesShape } from "../../src/prediction/forecast/series.js";
+import type { SeriesState } from "../../src/prediction/forecast/series-state.js";
 import type { Entry, ForecasterState, Lane } from "./state.js";
 import { priorTuning } from "./tuning.js";
 

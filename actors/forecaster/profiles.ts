@@ -3,8 +3,12 @@
 // - Once declared load arrives, the shares follow it. Otherwise a fragment would learn what another one is promised, and
 //   the load would count twice.
 
-import { limits } from "../../src/config/limits.js";
-import type { DeclaredLoad } from "../../src/forecast/declared-demand.js";
+import { limits } from "../../src/base/config/limits.js";
+import { type FragmentId, partitionOfFragment } from "../../src/base/names/subjects.js";
+import { sharesOfKeys } from "../../src/control/ledger/key-shares.js";
+import { tableNamed } from "../../src/control/ledger/lookup.js";
+import type { FragmentView } from "../../src/control/ledger/view.js";
+import type { DeclaredLoad } from "../../src/prediction/forecast/declared-demand.js";
 import {
   addedRate,
   everyGroup,
@@ -12,13 +16,9 @@ import {
   type Profile,
   rateOf,
   tenantOfProfile,
-} from "../../src/forecast/profile.js";
-import { sharesOfKeys } from "../../src/ledger/key-shares.js";
-import { tableNamed } from "../../src/ledger/lookup.js";
-import type { FragmentView } from "../../src/ledger/view.js";
-import { seriesKey } from "../../src/load/aggregator.js";
-import { widthOf } from "../../src/load/inherit.js";
-import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
+} from "../../src/prediction/forecast/profile.js";
+import { seriesKey } from "../../src/prediction/load/aggregator.js";
+import { widthOf } from "../../src/prediction/load/inherit.js";
 import type { Entry, ForecasterState, Lane } from "./state.js";
 import { placesOf } from "./tenant-places.js";
 

@@ -1,18 +1,18 @@
 // Caches new forecasts and publishes them to the other forecasters.
 
-import { addDeclared, initialTrust, shiftMax } from "../../src/forecast/declared-demand.js";
-import { isSeen, lastSlot, valueAt } from "../../src/forecast/history.js";
-import { modelNames } from "../../src/forecast/models/registry.js";
-import { medianIndex, quantileCount } from "../../src/forecast/quantiles.js";
-import { cellsOf, noteForecast, pathCount } from "../../src/forecast/ranks.js";
-import { forecast, observe, record } from "../../src/forecast/series.js";
-import type { SeriesState } from "../../src/forecast/series-state.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { subjects } from "../../src/names/subjects.js";
-import type { ForecastNews, RecordNews, SeriesNews } from "../../src/protocol/forecast.js";
-import { encodeNews } from "../../src/protocol/forecast-codec.js";
+import type { ForecastNews, RecordNews, SeriesNews } from "../../src/api/protocol/forecast.js";
+import { encodeNews } from "../../src/api/protocol/forecast-codec.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effect, Effects } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { addDeclared, initialTrust, shiftMax } from "../../src/prediction/forecast/declared-demand.js";
+import { isSeen, lastSlot, valueAt } from "../../src/prediction/forecast/history.js";
+import { modelNames } from "../../src/prediction/forecast/models/registry.js";
+import { medianIndex, quantileCount } from "../../src/prediction/forecast/quantiles.js";
+import { cellsOf, noteForecast, pathCount } from "../../src/prediction/forecast/ranks.js";
+import { forecast, observe, record } from "../../src/prediction/forecast/series.js";
+import type { SeriesState } from "../../src/prediction/forecast/series-state.js";
 import { dayAheadOf, slotsPerStep } from "./day-ahead.js";
 import { declaredIn, profilesOf } from "./profiles.js";
 import type { Entry, ForecasterState, Lane } from "./state.js";

@@ -6,16 +6,16 @@
 // - Time advances per node with its samples, capped at the server's timestamps, so a fast clock has no effect.
 // - Backfilled history (from another cluster or a trace) is counted at its original time.
 
-import type { Horizon } from "../../src/forecast/horizons.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Actor, ActorId, Effect, Effects, LogRecord, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { createLoadAggregator, type LoadAggregator, type SeriesKey } from "../../src/load/aggregator.js";
-import { createPast, type Past } from "../../src/load/past.js";
-import { RolledPast } from "../../src/load/rolled-past.js";
-import { decodeRollup, endMsOf, type LoadPosition } from "../../src/load/rollup.js";
-import { decodeSample } from "../../src/load/sample.js";
-import { type NodeId, streams } from "../../src/names/subjects.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Actor, ActorId, Effect, Effects, LogRecord, WorldMessage } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { type NodeId, streams } from "../../src/base/names/subjects.js";
+import type { Horizon } from "../../src/prediction/forecast/horizons.js";
+import { createLoadAggregator, type LoadAggregator, type SeriesKey } from "../../src/prediction/load/aggregator.js";
+import { createPast, type Past } from "../../src/prediction/load/past.js";
+import { RolledPast } from "../../src/prediction/load/rolled-past.js";
+import { decodeRollup, endMsOf, type LoadPosition } from "../../src/prediction/load/rollup.js";
+import { decodeSample } from "../../src/prediction/load/sample.js";
 import { firstSeqToRead } from "./rollup-writer.js";
 import { createSampleQueue, type SampleQueue } from "./sample-queue.js";
 

@@ -3,10 +3,11 @@
 // - Appends are fenced, so of several forecasters one writes each roll-up. After any failure, the next run continues.
 // - Samples and roll-ups that are dated in the future are ignored, and a slot without samples stays a gap.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { Actor, ActorId, Effect, Effects, LogRecord, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { createLoadAggregator, type LoadAggregator, type Slot } from "../../src/load/aggregator.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Actor, ActorId, Effect, Effects, LogRecord, WorldMessage } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
+import { createLoadAggregator, type LoadAggregator, type Slot } from "../../src/prediction/load/aggregator.js";
 import {
   decodeRollup,
   encodeRollup,
@@ -15,9 +16,8 @@ import {
   rollUp,
   rollupSlots,
   rollupsKept,
-} from "../../src/load/rollup.js";
-import { decodeSample } from "../../src/load/sample.js";
-import { streams, subjects } from "../../src/names/subjects.js";
+} from "../../src/prediction/load/rollup.js";
+import { decodeSample } from "../../src/prediction/load/sample.js";
 import { createSampleQueue, type SampleQueue } from "./sample-queue.js";
 
 /** Sent to the parent at the end of a run. */

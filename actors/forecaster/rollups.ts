@@ -2,9 +2,9 @@
 // - Every forecaster does so, because a peer may run a release without roll-ups. Random pauses keep them from doing the
 //   same work.
 
-import { horizonNames } from "../../src/forecast/horizons.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effect, Effects } from "../../src/base/kernel/effect.js";
+import { horizonNames } from "../../src/prediction/forecast/horizons.js";
 import { createRollupWriter } from "./rollup-writer.js";
 import type { ForecasterState } from "./state.js";
 

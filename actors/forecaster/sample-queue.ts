@@ -3,9 +3,9 @@
 // - Order is preserved.
 // - When the queue is full, each arrival forces the oldest message to be processed, which applies backpressure.
 
-import { limits } from "../../src/config/limits.js";
-import { Fifo } from "../../src/flow/fifo.js";
-import type { LogRecord } from "../../src/kernel/effect.js";
+import { limits } from "../../src/base/config/limits.js";
+import { Fifo } from "../../src/base/flow/fifo.js";
+import type { LogRecord } from "../../src/base/kernel/effect.js";
 
 /** Estimates the number of entries in a load sample, at about 20 bytes each. */
 function cellsIn({ bytes }: LogRecord): number {

@@ -2,11 +2,11 @@
 // - Only the long horizon uses it. The short one has too little history for a daily cycle, and follows the load.
 // - When the calendar changes, each series is rebuilt from its observed load.
 
-import { CalendarIndex } from "../../src/forecast/calendar.js";
-import { stretchOf } from "../../src/forecast/history.js";
-import type { SeriesState } from "../../src/forecast/series-state.js";
-import { SpecialDays } from "../../src/forecast/special-days.js";
-import type { PastStretch } from "../../src/load/past.js";
+import { CalendarIndex } from "../../src/prediction/forecast/calendar.js";
+import { stretchOf } from "../../src/prediction/forecast/history.js";
+import type { SeriesState } from "../../src/prediction/forecast/series-state.js";
+import { SpecialDays } from "../../src/prediction/forecast/special-days.js";
+import type { PastStretch } from "../../src/prediction/load/past.js";
 import type { ForecasterState, Lane } from "./state.js";
 
 /** Takes the calendar from the ledger. Returns whether it has changed. */

@@ -1,7 +1,7 @@
 // Builds a forecaster's status report: series count, refit backlog and unreadable messages.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { ForecasterState as StateNews } from "../../src/protocol/forecast.js";
+import type { ForecasterState as StateNews } from "../../src/api/protocol/forecast.js";
+import type { Context } from "../../src/base/kernel/context.js";
 import type { ForecasterState } from "./state.js";
 
 export function stateNews(state: ForecasterState, { nowMs }: Context): StateNews {

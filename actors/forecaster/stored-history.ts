@@ -1,9 +1,9 @@
 // Relates the replayed history to the present fragments, which may have been split or merged since.
 
-import { lazily } from "../../src/kernel/lazily.js";
-import { partsOfKey, type SeriesKey, seriesKey } from "../../src/load/aggregator.js";
-import type { PastStretch } from "../../src/load/past.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
+import { lazily } from "../../src/base/kernel/lazily.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { partsOfKey, type SeriesKey, seriesKey } from "../../src/prediction/load/aggregator.js";
+import type { PastStretch } from "../../src/prediction/load/past.js";
 import { heirsOf, inheritedHistory } from "./ancestry.js";
 import type { Entry, ForecasterState, Lane } from "./state.js";
 import { placesOf } from "./tenant-places.js";

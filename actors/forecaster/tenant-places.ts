@@ -1,10 +1,10 @@
 // Finds the fragments that can hold a tenant's keys.
 
-import { overlapsAny } from "../../src/fragment/range.js";
-import { tenantOfGroup } from "../../src/load/tenant-group.js";
-import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
-import type { PositionRange } from "../../src/table/table.js";
-import { tenantRanges } from "../../src/table/tenant-range.js";
+import { type FragmentId, partitionOfFragment } from "../../src/base/names/subjects.js";
+import { overlapsAny } from "../../src/data/fragment/range.js";
+import type { PositionRange } from "../../src/data/table/table.js";
+import { tenantRanges } from "../../src/data/table/tenant-range.js";
+import { tenantOfGroup } from "../../src/prediction/load/tenant-group.js";
 import type { ForecasterState } from "./state.js";
 
 /** Returns a test of fragments. It is true unless the group is a tenant's, and its keys are certainly elsewhere. */

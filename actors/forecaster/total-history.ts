@@ -1,9 +1,9 @@
 // Assembles the history of the total load for the leader, with the effects of the calendar and of load profiles.
 // - A load profile can only raise the expected load.
 
-import { daySlots, horizonNames } from "../../src/forecast/horizons.js";
-import { everyGroup, isMultiplier, type Profile, rateOf } from "../../src/forecast/profile.js";
-import { SpecialTotal, type TotalHistory, totalHistorySlots } from "../../src/forecast/total-history.js";
+import { daySlots, horizonNames } from "../../src/prediction/forecast/horizons.js";
+import { everyGroup, isMultiplier, type Profile, rateOf } from "../../src/prediction/forecast/profile.js";
+import { SpecialTotal, type TotalHistory, totalHistorySlots } from "../../src/prediction/forecast/total-history.js";
 import { profilesOf, sharesOf } from "./profiles.js";
 import type { ForecasterState } from "./state.js";
 

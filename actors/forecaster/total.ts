@@ -4,18 +4,18 @@
 // - Slots are long, so the series is rebuilt from its full history for each one, on a worker thread. A restart
 //   therefore needs no other state.
 
-import { dependsOnGap } from "../../src/forecast/gaps.js";
-import { daySlots, horizonNames, horizonSteps } from "../../src/forecast/horizons.js";
-import { forecast, record } from "../../src/forecast/series.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { type Slot, seriesKey, totalIn } from "../../src/load/aggregator.js";
-import { nodesIn, type Past } from "../../src/load/past.js";
-import { subjects } from "../../src/names/subjects.js";
-import type { ForecastNews, TotalNews } from "../../src/protocol/forecast.js";
-import { encodeNews } from "../../src/protocol/forecast-codec.js";
-import { rememberedHorizons } from "../../src/scaling/settings.js";
+import type { ForecastNews, TotalNews } from "../../src/api/protocol/forecast.js";
+import { encodeNews } from "../../src/api/protocol/forecast-codec.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects, WorldMessage } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { dependsOnGap } from "../../src/prediction/forecast/gaps.js";
+import { daySlots, horizonNames, horizonSteps } from "../../src/prediction/forecast/horizons.js";
+import { forecast, record } from "../../src/prediction/forecast/series.js";
+import { type Slot, seriesKey, totalIn } from "../../src/prediction/load/aggregator.js";
+import { nodesIn, type Past } from "../../src/prediction/load/past.js";
+import { rememberedHorizons } from "../../src/prediction/scaling/settings.js";
 import { type RebuildInput, readOutput } from "./fits.js";
 import { specialDaysOf } from "./special-days.js";
 import type { ForecasterState, TotalMemory } from "./state.js";

@@ -1,7 +1,7 @@
 // The forecaster's tuning values, and the relations between them.
 
-import { limits } from "../../src/config/limits.js";
-import { invariant } from "../../src/kernel/invariant.js";
+import { limits } from "../../src/base/config/limits.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
 
 /** How forecasters find each other. */
 export const memberTuning = {

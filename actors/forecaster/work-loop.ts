@@ -1,9 +1,9 @@
 // Runs the forecaster's work (reading samples, adopting series, learning) in short steps. A step takes well under ten
 // milliseconds, and a timer between steps lets the host's other actors run.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effect, Effects } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
 import { adoptSeries } from "./adopt.js";
 import { pump } from "./fits.js";
 import { readSample } from "./ingest.js";

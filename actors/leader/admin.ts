@@ -1,18 +1,18 @@
 // Validates an operator's request and turns it into ledger events.
 
-import { decodePolicy, defaultPolicy, type Policy } from "../../src/config/policy.js";
-import { choiceIn } from "../../src/config/policy-change.js";
-import { supports } from "../../src/config/versions.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Fault, fail, ok, type Result } from "../../src/kernel/fault.js";
-import { quoted } from "../../src/kernel/quoted.js";
-import { fenceHolds } from "../../src/ledger/drop-fence.js";
-import type { Incident, LedgerEvent } from "../../src/ledger/event.js";
-import { lastLsnOf } from "../../src/ledger/first-lsn.js";
-import { replicasOn, tableNamed } from "../../src/ledger/lookup.js";
-import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import { decodePolicy, defaultPolicy, type Policy } from "../../src/base/config/policy.js";
+import { choiceIn } from "../../src/base/config/policy-change.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Fault, fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { quoted } from "../../src/base/kernel/quoted.js";
+import { fenceHolds } from "../../src/control/ledger/drop-fence.js";
+import type { Incident, LedgerEvent } from "../../src/control/ledger/event.js";
+import { lastLsnOf } from "../../src/control/ledger/first-lsn.js";
+import { replicasOn, tableNamed } from "../../src/control/ledger/lookup.js";
+import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import { alterTable } from "./alter-table.js";
 import { reportBackup } from "./backup-reports.js";
 import { setCalendar } from "./calendar.js";

@@ -1,14 +1,14 @@
 // Turns a request to alter a table into ledger events. Repairs then add or remove replicas.
 
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { quoted } from "../../src/kernel/quoted.js";
-import { schemaFault } from "../../src/ledger/capacity.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { userTableNamed } from "../../src/ledger/lookup.js";
-import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
-import { tenantKeyProblem } from "../../src/table/tenant.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { quoted } from "../../src/base/kernel/quoted.js";
+import { schemaFault } from "../../src/control/ledger/capacity.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { userTableNamed } from "../../src/control/ledger/lookup.js";
+import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { tenantKeyProblem } from "../../src/data/table/tenant.js";
 import { alteredPartitionSplits } from "./partition-splits.js";
 
 export function alterTable(

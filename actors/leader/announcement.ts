@@ -1,15 +1,15 @@
 // Answers what this control partition, and the autoscaler, would do for the next window of a profile.
 
-import { daySlots, horizonNames, horizonSteps } from "../../src/forecast/horizons.js";
-import { everyGroup, type Profile } from "../../src/forecast/profile.js";
-import type { Context } from "../../src/kernel/context.js";
-import { ok, type Result } from "../../src/kernel/fault.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { Action } from "../../src/plan/action.js";
-import type { Preview } from "../../src/plan/preview.js";
-import type { Done } from "../../src/protocol/admin.js";
-import type { PreviewReply } from "../../src/protocol/preview.js";
-import { resizeSlots } from "../../src/scaling/conditions.js";
+import type { Done } from "../../src/api/protocol/admin.js";
+import type { PreviewReply } from "../../src/api/protocol/preview.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { ok, type Result } from "../../src/base/kernel/fault.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import type { Action } from "../../src/control/plan/action.js";
+import type { Preview } from "../../src/control/plan/preview.js";
+import { daySlots, horizonNames, horizonSteps } from "../../src/prediction/forecast/horizons.js";
+import { everyGroup, type Profile } from "../../src/prediction/forecast/profile.js";
+import { resizeSlots } from "../../src/prediction/scaling/conditions.js";
 import { previewProfile } from "./planner/preview.js";
 import { policyOf } from "./planner.js";
 import { putProfile } from "./profiles.js";
@@ -50,7 +50,7 @@ function stepOf({ tables, fragments }: ClusterView, action: Action): PreviewRepl
   };
 }
 
-/** The controller adds nodes just in time while scaling pays, and otherwise a day ahead (`src/scaling/controller.ts`). */
+/** The controller adds nodes just in time while scaling pays, and otherwise a day ahead (`src/prediction/scaling/controller.ts`). */
 function growthFor({ tail, scaling: memory }: LeaderState, preview: Preview, wallMs: number): PreviewReply["growth"] {
   const { mode, scaling } = policyOf(tail.view);
   const nodes = Math.min(preview.nodesNeeded, scaling?.mostNodes ?? 0);

@@ -1,12 +1,12 @@
 // Records and lists the reports of continuous backups. `timeMs` is the cluster time.
 
-import { clockJumpMs } from "../../src/kernel/cluster-clock.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { type BackupProgress, maxBackups } from "../../src/ledger/backup-reports.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { BackupLine } from "../../src/protocol/admin.js";
+import type { BackupLine } from "../../src/api/protocol/admin.js";
+import { clockJumpMs } from "../../src/base/kernel/cluster-clock.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { type BackupProgress, maxBackups } from "../../src/control/ledger/backup-reports.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 
 export function reportBackup(
   view: ClusterView,

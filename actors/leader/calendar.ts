@@ -1,10 +1,10 @@
 // Turns a request to set or clear the calendar of special days into a ledger event.
 
-import { supports } from "../../src/config/versions.js";
-import type { SpecialCalendar } from "../../src/forecast/calendar.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import type { ClusterView } from "../../src/ledger/view.js";
+import { supports } from "../../src/base/config/versions.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import type { SpecialCalendar } from "../../src/prediction/forecast/calendar.js";
 
 export function setCalendar(view: ClusterView, calendar: SpecialCalendar | undefined): Result<readonly LedgerEvent[]> {
   if (view.partition !== 0)

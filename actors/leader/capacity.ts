@@ -1,9 +1,9 @@
 // A node's free disk space and query capacity, as reported in its heartbeats.
 
-import { limits } from "../../src/config/limits.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import { diskCapacityOf, type NodeCapacity, withDiskCapacity } from "../../src/load/capacity-report.js";
-import type { NodeId } from "../../src/names/subjects.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
+import { diskCapacityOf, type NodeCapacity, withDiskCapacity } from "../../src/prediction/load/capacity-report.js";
 import type { LeaderState } from "./state.js";
 
 /** Whether adding `bytes` would leave too little free space. False if the free space is unknown. */

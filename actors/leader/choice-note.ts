@@ -1,10 +1,10 @@
 // Announces an automatic policy change in the process log, as an event and in the audit log.
 // This happens after the ledger append, so a leader crash can leave the audit log without the entry.
 
-import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { streams, subjects } from "../../src/names/subjects.js";
+import type { Effects, WorldMessage } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
 import { chooserName } from "./policy-trial.js";
 import type { LeaderState } from "./state.js";
 

@@ -3,14 +3,14 @@
 // - Each stage sees the events of the stages before it.
 // - Stages only reconcile the view with the desired state, so a new leader resumes where the old one stopped.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { unreadableSettings } from "../../src/ledger/conversion.js";
-import type { Incident } from "../../src/ledger/event.js";
-import { moveNumber } from "../../src/ledger/move.js";
-import { eventsBytes } from "../../src/ledger/record.js";
-import type { ClusterView } from "../../src/ledger/view.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effect, Effects } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { unreadableSettings } from "../../src/control/ledger/conversion.js";
+import type { Incident } from "../../src/control/ledger/event.js";
+import { moveNumber } from "../../src/control/ledger/move.js";
+import { eventsBytes } from "../../src/control/ledger/record.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import { evaluate } from "./admin.js";
 import { createDraft, type Draft } from "./draft.js";
 import { recordUnique } from "./indexes.js";

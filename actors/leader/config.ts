@@ -1,9 +1,9 @@
 // The leader's configuration and its validation.
 
-import { limits, type Timing, timingError } from "../../src/config/limits.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { MemberId } from "../../src/names/subjects.js";
-import type { HostSettings } from "../../src/options/derived.js";
+import type { HostSettings } from "../../src/api/options/derived.js";
+import { limits, type Timing, timingError } from "../../src/base/config/limits.js";
+import type { MemberId } from "../../src/base/names/subjects.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 
 export interface LogMovePace {
   /** How long a fragment must have had its primary before its log first moves. */

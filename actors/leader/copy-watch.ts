@@ -1,7 +1,7 @@
 // Tracks when each replica that is being copied, or is replaying the log afterwards, last made progress.
 
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import type { ReplicaStatus } from "../../src/protocol/control.js";
+import type { ReplicaStatus } from "../../src/api/protocol/control.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
 
 /** A copy that has not been looked at for this long has ended. */
 const forgetAfterMs = 600_000;

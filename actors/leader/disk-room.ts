@@ -1,11 +1,11 @@
 // Keeps the placement of replicas within the disks' space. Moves in progress count as done.
 
-import { replicasOn } from "../../src/ledger/lookup.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import type { NodeId } from "../../src/names/subjects.js";
-import { usableBytes } from "../../src/storage/space.js";
-import { diskShares, storageTuning } from "../../src/storage/tuning.js";
-import { usedShareOf, type Volume, type Volumes, volumesOf } from "../../src/storage/volumes.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import { replicasOn } from "../../src/control/ledger/lookup.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
+import { usableBytes } from "../../src/control/storage/space.js";
+import { diskShares, storageTuning } from "../../src/control/storage/tuning.js";
+import { usedShareOf, type Volume, type Volumes, volumesOf } from "../../src/control/storage/volumes.js";
 import { lacksRoomFor } from "./capacity.js";
 import type { LeaderState } from "./state.js";
 

@@ -1,12 +1,12 @@
 // A ledger record under construction, with a copy of the view to which its events are applied.
 // The real view changes only once the record is stored.
 
-import { storedForm } from "../../src/ledger/conversion.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { applyEvent } from "../../src/ledger/fold.js";
-import { checkEvent } from "../../src/ledger/invariants.js";
-import { copyView } from "../../src/ledger/snapshot.js";
-import type { ClusterView } from "../../src/ledger/view.js";
+import { storedForm } from "../../src/control/ledger/conversion.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { applyEvent } from "../../src/control/ledger/fold.js";
+import { checkEvent } from "../../src/control/ledger/invariants.js";
+import { copyView } from "../../src/control/ledger/snapshot.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 
 export interface Draft {
   readonly view: ClusterView;

@@ -1,16 +1,16 @@
 // Replies to node heartbeats with a lease and pending requests.
 // A lease is granted only to the process that the ledger shows as up, and only under the leader's own lease (I7).
 
-import { tooOldMessage } from "../../src/config/versions.js";
-import { stallText } from "../../src/health/texts.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { invariant } from "../../src/kernel/invariant.js";
-import { replicasOn } from "../../src/ledger/lookup.js";
-import { versionOf } from "../../src/ledger/node-versions.js";
-import { type PeerCapacity, peerCapacityOf } from "../../src/load/capacity-report.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import type { Heartbeat, HeartbeatAnswer, Renewal } from "../../src/protocol/control.js";
+import type { Heartbeat, HeartbeatAnswer, Renewal } from "../../src/api/protocol/control.js";
+import { tooOldMessage } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
+import { stallText } from "../../src/control/health/texts.js";
+import { replicasOn } from "../../src/control/ledger/lookup.js";
+import { versionOf } from "../../src/control/ledger/node-versions.js";
+import { type PeerCapacity, peerCapacityOf } from "../../src/prediction/load/capacity-report.js";
 import { leaseLengths } from "./lease-length.js";
 import { isOutdated } from "./members.js";
 import { takeComparisons } from "./moves/digests.js";

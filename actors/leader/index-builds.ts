@@ -4,12 +4,12 @@
 // - An index of an earlier release counts as rebuilt once each primary has rechecked its rows. A duplicate is reported,
 //   and the index stays enforced.
 
-import { supports } from "../../src/config/versions.js";
-import { isReshaping } from "../../src/ledger/fold.js";
-import { maxNoteLength, type Task } from "../../src/ledger/incidents.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import type { IndexStatus, ReplicaStatus } from "../../src/protocol/control.js";
-import type { IndexDef, TableDef } from "../../src/table/table.js";
+import type { IndexStatus, ReplicaStatus } from "../../src/api/protocol/control.js";
+import { supports } from "../../src/base/config/versions.js";
+import { isReshaping } from "../../src/control/ledger/fold.js";
+import { maxNoteLength, type Task } from "../../src/control/ledger/incidents.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
+import type { IndexDef, TableDef } from "../../src/data/table/table.js";
 import type { Draft } from "./draft.js";
 import type { LeaderState } from "./state.js";
 

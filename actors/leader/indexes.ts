@@ -2,24 +2,24 @@
 // - A table-wide unique index on a single fragment prevents splits. With several fragments, or if it is `splittable`,
 //   its values are stored in a hidden table that is created and dropped with the index.
 
-import { limits } from "../../src/config/limits.js";
-import { supports } from "../../src/config/versions.js";
-import { explainPlan } from "../../src/indexes/explain.js";
-import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
-import { quoted } from "../../src/kernel/quoted.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { tableNamed, userTableNamed } from "../../src/ledger/lookup.js";
-import { unsupportedByCluster, unsupportedByNodes } from "../../src/ledger/node-versions.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { isName, partitionOfTable } from "../../src/names/subjects.js";
-import type { Done, IndexLine } from "../../src/protocol/admin.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
-import { valueKeySchema } from "../../src/query/claims.js";
-import { decodeOrderBy } from "../../src/query/decode-order.js";
-import { filterIn } from "../../src/query/decode-parts.js";
-import { needsExactForm, parsePath, pathText } from "../../src/query/path.js";
-import type { FieldPath } from "../../src/query/query.js";
-import type { IndexDef, TableDef, UniqueScope } from "../../src/table/table.js";
+import type { Done, IndexLine } from "../../src/api/protocol/admin.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import { limits } from "../../src/base/config/limits.js";
+import { supports } from "../../src/base/config/versions.js";
+import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
+import { quoted } from "../../src/base/kernel/quoted.js";
+import { isName, partitionOfTable } from "../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { tableNamed, userTableNamed } from "../../src/control/ledger/lookup.js";
+import { unsupportedByCluster, unsupportedByNodes } from "../../src/control/ledger/node-versions.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { explainPlan } from "../../src/data/indexes/explain.js";
+import { valueKeySchema } from "../../src/data/query/claims.js";
+import { decodeOrderBy } from "../../src/data/query/decode-order.js";
+import { filterIn } from "../../src/data/query/decode-parts.js";
+import { needsExactForm, parsePath, pathText } from "../../src/data/query/path.js";
+import type { FieldPath } from "../../src/data/query/query.js";
+import type { IndexDef, TableDef, UniqueScope } from "../../src/data/table/table.js";
 import type { Draft } from "./draft.js";
 import {
   awaitsRebuild,

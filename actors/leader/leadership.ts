@@ -5,19 +5,19 @@
 // - Storing that snapshot commits the repair. No member acts on the new view before, and a successor completes the
 //   repair after. Otherwise a member would ignore a successor's records, and undo them when it is next elected.
 
-import { limits } from "../../src/config/limits.js";
-import { protocolVersion, supports } from "../../src/config/versions.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, ReplyTo, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { invariant } from "../../src/kernel/invariant.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { pointOf } from "../../src/ledger/history.js";
-import { encodeLedgerRecord } from "../../src/ledger/record.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { streams, subjects } from "../../src/names/subjects.js";
-import type { AdminAnswer } from "../../src/protocol/admin.js";
+import type { AdminAnswer } from "../../src/api/protocol/admin.js";
+import { limits } from "../../src/base/config/limits.js";
+import { protocolVersion, supports } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effect, Effects, ReplyTo, WorldMessage } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { pointOf } from "../../src/control/ledger/history.js";
+import { encodeLedgerRecord } from "../../src/control/ledger/record.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import { leap } from "./recovery/rebuild.js";
 import type { LeaderState, Leadership } from "./state.js";
 import { tickTimer } from "./tick.js";

@@ -4,9 +4,9 @@
 // - A shorter one is granted at once, and stored when the leases of earlier leaders have expired.
 // - Release 0.3 assumes the default length, which therefore applies until the cluster version is raised.
 
-import { supports } from "../../src/config/versions.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import type { ClusterView } from "../../src/ledger/view.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import type { LeaderConfig } from "./config.js";
 
 export interface LeaseLengths {

@@ -6,15 +6,22 @@
 // - A candidate follows the lease stream, and polls it only while no renewals are delivered.
 // - The wait is skipped only if the holder released the lease, is known to have exited, or is this process.
 
-import type { Timing } from "../../src/config/limits.js";
-import { createAppender } from "../../src/kernel/appender.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, LogRecord, LogSubject, ReadOutcome, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import { decodeLeaseRecord, encodeLeaseRecord, type LeaseRecord } from "../../src/ledger/lease-record.js";
-import { streams, subjects } from "../../src/names/subjects.js";
+import type { Timing } from "../../src/base/config/limits.js";
+import { createAppender } from "../../src/base/kernel/appender.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type {
+  Effect,
+  Effects,
+  LogRecord,
+  LogSubject,
+  ReadOutcome,
+  WorldMessage,
+} from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
+import { decodeLeaseRecord, encodeLeaseRecord, type LeaseRecord } from "../../src/control/ledger/lease-record.js";
 import type { LeaderConfig } from "./config.js";
 
 export interface LeaseStep {

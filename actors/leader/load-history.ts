@@ -1,6 +1,6 @@
 // Reports the history of the total load, for a backtest.
 
-import type { LoadHistory } from "../../src/load/load-history.js";
+import type { LoadHistory } from "../../src/prediction/load/load-history.js";
 import { capacityReports } from "./capacity.js";
 import { effectivePolicy } from "./policy-trial.js";
 import { measuredFillTime } from "./scaling/fill-time.js";

@@ -3,10 +3,10 @@
 // - A stream gets an equal part of the space, and whatever the others leave unused.
 // - Ages are read from the streams, so they survive a change of leader. No record expires early.
 
-import type { LogCoverage } from "../../src/health/report.js";
-import { type Effects, none, type StreamState, type Ticket, type WorldMessage } from "../../src/kernel/effect.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import { streams } from "../../src/names/subjects.js";
+import { type Effects, none, type StreamState, type Ticket, type WorldMessage } from "../../src/base/kernel/effect.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { streams } from "../../src/base/names/subjects.js";
+import type { LogCoverage } from "../../src/control/health/report.js";
 import type { LeaderConfig } from "./config.js";
 import { logTuning } from "./tuning.js";
 

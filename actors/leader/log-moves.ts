@@ -3,13 +3,13 @@
 // primary for a while, and that wait grows with every move. A log leaves a stream that cannot be trimmed without
 // waiting, and its last moves are reserved for that.
 
-import { supports } from "../../src/config/versions.js";
-import type { Context } from "../../src/kernel/context.js";
-import { isReshaping } from "../../src/ledger/fold.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { maxSegment, segmentOf } from "../../src/names/log-segments.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import { homeStreams } from "../../src/placement/log-streams.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { maxSegment, segmentOf } from "../../src/base/names/log-segments.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
+import { isReshaping } from "../../src/control/ledger/fold.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { homeStreams } from "../../src/control/placement/log-streams.js";
 import { createdGroups, type LeaderConfig, type LogMovePace } from "./config.js";
 import type { Draft } from "./draft.js";
 import { isUnavailable } from "./pinned-streams.js";

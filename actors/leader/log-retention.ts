@@ -2,9 +2,9 @@
 // A fragment whose log has moved also keeps its share of the previous stream, because watch cursors and incremental
 // backups still point there. That ends once the new stream has been trimmed past the move.
 
-import type { StreamState } from "../../src/kernel/effect.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import type { FragmentId } from "../../src/names/subjects.js";
+import type { StreamState } from "../../src/base/kernel/effect.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
 
 interface SeenMove {
   readonly segment: number;

@@ -2,15 +2,15 @@
 // - A process is recorded before it gets a lease, and only after its predecessor exited or lost its lease (I7).
 // - A restarted primary always gets a new epoch, whose first log record fences the old process's unfinished work.
 
-import { limits } from "../../src/config/limits.js";
-import { baseClusterVersion } from "../../src/config/versions.js";
-import type { Context } from "../../src/kernel/context.js";
-import { replicasOn } from "../../src/ledger/lookup.js";
-import { versionOf } from "../../src/ledger/node-versions.js";
-import type { ClusterView, NodeView } from "../../src/ledger/view.js";
-import { isSmallQuota } from "../../src/load/pressure.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import type { Heartbeat } from "../../src/protocol/control.js";
+import type { Heartbeat } from "../../src/api/protocol/control.js";
+import { limits } from "../../src/base/config/limits.js";
+import { baseClusterVersion } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
+import { replicasOn } from "../../src/control/ledger/lookup.js";
+import { versionOf } from "../../src/control/ledger/node-versions.js";
+import type { ClusterView, NodeView } from "../../src/control/ledger/view.js";
+import { isSmallQuota } from "../../src/prediction/load/pressure.js";
 import type { Draft } from "./draft.js";
 import type { Arrival } from "./sessions.js";
 import type { LeaderState } from "./state.js";

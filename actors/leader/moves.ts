@@ -1,13 +1,13 @@
 // Advances each move by at most one phase per ledger record.
 // Decisions depend only on the view and node reports, so a new leader resumes where the old one stopped.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import type { MoveView } from "../../src/ledger/move.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { subjects } from "../../src/names/subjects.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effect, Effects } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import type { MoveView } from "../../src/control/ledger/move.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import type { Draft } from "./draft.js";
 import type { PhaseDecision } from "./moves/context.js";
 import { moveContextOf } from "./moves/context.js";

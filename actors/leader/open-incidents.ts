@@ -1,13 +1,13 @@
 // Raises incidents for stalled work, and ends open incidents whose condition is over.
 // The ledger says which incidents are open, so a new leader neither repeats them nor ends them without evidence.
 
-import { supports } from "../../src/config/versions.js";
-import { Progress } from "../../src/health/progress.js";
-import type { Context } from "../../src/kernel/context.js";
-import { unreadableSettings } from "../../src/ledger/conversion.js";
-import { type Incident, isOpen, maxNoteLength, type Task } from "../../src/ledger/incidents.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
+import { Progress } from "../../src/control/health/progress.js";
+import { unreadableSettings } from "../../src/control/ledger/conversion.js";
+import { type Incident, isOpen, maxNoteLength, type Task } from "../../src/control/ledger/incidents.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
 import type { Draft } from "./draft.js";
 import type { Sessions } from "./sessions.js";
 

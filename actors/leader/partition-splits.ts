@@ -2,12 +2,12 @@
 // Invariant: a partition spans fragments only while the table has the setting, and such a table has no index that a
 // single fragment enforces for a partition.
 
-import { supports } from "../../src/config/versions.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { TableDef } from "../../src/table/table.js";
-import { hashBytes } from "../../src/table/tenant.js";
+import { supports } from "../../src/base/config/versions.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import type { TableDef } from "../../src/data/table/table.js";
+import { hashBytes } from "../../src/data/table/tenant.js";
 
 type Setting = Result<TableDef["partitionSplits"]>;
 type Layout = Pick<TableDef, "partitioning" | "key" | "tenantKey">;

@@ -1,8 +1,8 @@
 // Finds the log streams that an unavailable fragment keeps from being trimmed. Its last writes may exist only there, and
 // a stream is trimmed only from its start, so the other logs must move away for it to stop growing.
 
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import type { FragmentId } from "../../src/names/subjects.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
 import type { Sessions } from "./sessions.js";
 import { logTuning } from "./tuning.js";
 

@@ -3,24 +3,24 @@
 // - After a CPU limit has changed, nothing moves until every node has had time to report its own.
 // - Shadow mode plans but does not act.
 
-import { limits } from "../../src/config/limits.js";
-import { defaultPolicy, type Policy } from "../../src/config/policy.js";
-import { overlapsAny } from "../../src/fragment/range.js";
-import { clusterHealth } from "../../src/health/cluster.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { isShedding } from "../../src/load/capacity-report.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import { type Advice, advise, cautiousAdvice } from "../../src/plan/advise.js";
-import { capacityUncertainty } from "../../src/plan/capacities.js";
-import { LoadModel } from "../../src/plan/load-model.js";
-import { PeakMemory } from "../../src/plan/peaks.js";
-import { planOn } from "../../src/plan/plan.js";
-import { RelativeSpeeds } from "../../src/plan/relative-speeds.js";
-import { decodeNews } from "../../src/protocol/forecast-codec.js";
+import { decodeNews } from "../../src/api/protocol/forecast-codec.js";
+import { limits } from "../../src/base/config/limits.js";
+import { defaultPolicy, type Policy } from "../../src/base/config/policy.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { clusterHealth } from "../../src/control/health/cluster.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { type Advice, advise, cautiousAdvice } from "../../src/control/plan/advise.js";
+import { capacityUncertainty } from "../../src/control/plan/capacities.js";
+import { LoadModel } from "../../src/control/plan/load-model.js";
+import { PeakMemory } from "../../src/control/plan/peaks.js";
+import { planOn } from "../../src/control/plan/plan.js";
+import { RelativeSpeeds } from "../../src/control/plan/relative-speeds.js";
+import { overlapsAny } from "../../src/data/fragment/range.js";
+import { isShedding } from "../../src/prediction/load/capacity-report.js";
 import { createForecastCache } from "../forecaster/forecast-cache.js";
 import { capacityReports } from "./capacity.js";
 import type { Draft } from "./draft.js";

@@ -3,21 +3,21 @@
 // - The choice is stored in the ledger beside the configured policy, so it survives a change of leader.
 // - A result is discarded if the policy changed during the trial.
 
-import { defaultPolicy, type Policy } from "../../src/config/policy.js";
-import { changedPolicy, isSameChange } from "../../src/config/policy-change.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { LoadCurves } from "../../src/load/curves.js";
+import { defaultPolicy, type Policy } from "../../src/base/config/policy.js";
+import { changedPolicy, isSameChange } from "../../src/base/config/policy-change.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects, WorldMessage } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { formatDuration } from "../../src/base/text/duration.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import {
   changesToTry,
   chooseChange,
   type PolicyTrial,
   type PolicyTrialInput,
   trialText,
-} from "../../src/plan/policy-choice.js";
-import { formatDuration } from "../../src/text/duration.js";
+} from "../../src/control/plan/policy-choice.js";
+import type { LoadCurves } from "../../src/prediction/load/curves.js";
 import { capacityOf } from "./capacity.js";
 import type { Draft } from "./draft.js";
 import type { LeaderState, TrialMemory } from "./state.js";

@@ -4,15 +4,15 @@
 // - Only a ready replica is chosen.
 // - A planned handover waits briefly while the successor warms its cache (`moves/warming.ts`).
 
-import type { Context } from "../../src/kernel/context.js";
-import { isReshaping } from "../../src/ledger/fold.js";
-import { replicasOn } from "../../src/ledger/lookup.js";
-import type { FragmentView } from "../../src/ledger/view.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import { balancePrimaries, isReadyOn, type Shift } from "../../src/placement/handovers.js";
-import { type Counts, countOn, countsOf, leadsTooMany } from "../../src/placement/load.js";
-import { choosePrimary, type Suitability } from "../../src/placement/promote.js";
-import { swapPrimaries } from "../../src/placement/swaps.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
+import { isReshaping } from "../../src/control/ledger/fold.js";
+import { replicasOn } from "../../src/control/ledger/lookup.js";
+import type { FragmentView } from "../../src/control/ledger/view.js";
+import { balancePrimaries, isReadyOn, type Shift } from "../../src/control/placement/handovers.js";
+import { type Counts, countOn, countsOf, leadsTooMany } from "../../src/control/placement/load.js";
+import { choosePrimary, type Suitability } from "../../src/control/placement/promote.js";
+import { swapPrimaries } from "../../src/control/placement/swaps.js";
 import type { Draft } from "./draft.js";
 import type { Returns } from "./members.js";
 import { concurrentMovesOf } from "./moves/pace.js";

@@ -1,8 +1,8 @@
 // Selects the replica status that the leader may act on when it records a change of a fragment's log.
 
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { FragmentId } from "../../src/names/subjects.js";
-import type { ReplicaStatus } from "../../src/protocol/control.js";
+import type { ReplicaStatus } from "../../src/api/protocol/control.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import type { Sessions } from "./sessions.js";
 
 /** The status from the current epoch's primary. An earlier primary's may be wrong. */

@@ -1,12 +1,12 @@
 // Stores load profiles and announced events, and removes events that have long ended.
 // - No two profiles declare load for the same group and table at the same time.
 
-import { limits } from "../../src/config/limits.js";
-import { everyGroup, needsExpectedEvents, overlapOf, type Profile } from "../../src/forecast/profile.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
-import type { ClusterView } from "../../src/ledger/view.js";
+import { limits } from "../../src/base/config/limits.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { everyGroup, needsExpectedEvents, overlapOf, type Profile } from "../../src/prediction/forecast/profile.js";
 import type { Draft } from "./draft.js";
 import type { LeaderState } from "./state.js";
 

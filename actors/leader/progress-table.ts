@@ -1,10 +1,10 @@
 // Creates the hidden table in which a table's range updates record their progress. It is dropped with that table.
 
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { quoted } from "../../src/kernel/quoted.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { progressTableOf, userTableNamed } from "../../src/ledger/lookup.js";
-import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { quoted } from "../../src/base/kernel/quoted.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { progressTableOf, userTableNamed } from "../../src/control/ledger/lookup.js";
+import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
 import type { Draft } from "./draft.js";
 import { nameForValues } from "./indexes.js";
 import type { LeaderState } from "./state.js";

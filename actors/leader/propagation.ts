@@ -4,9 +4,9 @@
 // - Writes need no lease. A fragment's writes obey the record once its primary has read it, and has fenced out its
 //   predecessors (I3). Later primaries are appointed by later records.
 
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { tableNamed } from "../../src/ledger/lookup.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { tableNamed } from "../../src/control/ledger/lookup.js";
 import type { LeaderState } from "./state.js";
 
 /** Returns a retryable error that names what is still missing, if anything is. */

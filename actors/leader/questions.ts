@@ -1,10 +1,10 @@
 // Answers the administrative requests that need no ledger record.
 
-import { clusterHealth } from "../../src/health/cluster.js";
-import type { Context } from "../../src/kernel/context.js";
-import { ok, type Result } from "../../src/kernel/fault.js";
-import type { Done } from "../../src/protocol/admin.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+import type { Done } from "../../src/api/protocol/admin.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { ok, type Result } from "../../src/base/kernel/fault.js";
+import { clusterHealth } from "../../src/control/health/cluster.js";
 import { answerPreview } from "./announcement.js";
 import { backupLines } from "./backup-reports.js";
 import { explainRead, indexLines } from "./indexes.js";

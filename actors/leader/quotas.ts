@@ -1,22 +1,22 @@
 // Stores client group quotas in the ledger, divides them among the nodes and reports their use.
 // Nodes send demand and storage use in heartbeats, and the first control partition's leader replies with their shares.
 
-import { limits } from "../../src/config/limits.js";
-import { horizonNames } from "../../src/forecast/horizons.js";
-import type { Context } from "../../src/kernel/context.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { quoted } from "../../src/kernel/quoted.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { layoutOf } from "../../src/ledger/layout.js";
-import { quotasFingerprint } from "../../src/ledger/settings.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { NodeId } from "../../src/names/subjects.js";
-import type { QuotaLine } from "../../src/protocol/admin.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
-import type { Heartbeat, HeartbeatAnswer } from "../../src/protocol/control.js";
-import { fullByForecast, fullByGrowth } from "../../src/quota/outlook.js";
-import { claimedBy, type Quota, quotaAfter } from "../../src/quota/quota.js";
-import { QuotaShares } from "../../src/quota/shares.js";
+import type { QuotaLine } from "../../src/api/protocol/admin.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import type { Heartbeat, HeartbeatAnswer } from "../../src/api/protocol/control.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { quoted } from "../../src/base/kernel/quoted.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { layoutOf } from "../../src/control/ledger/layout.js";
+import { quotasFingerprint } from "../../src/control/ledger/settings.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { fullByForecast, fullByGrowth } from "../../src/control/quota/outlook.js";
+import { claimedBy, type Quota, quotaAfter } from "../../src/control/quota/quota.js";
+import { QuotaShares } from "../../src/control/quota/shares.js";
+import { horizonNames } from "../../src/prediction/forecast/horizons.js";
 import type { Draft } from "./draft.js";
 import type { LeaderState, QuotaMemory } from "./state.js";
 

@@ -2,16 +2,16 @@
 // - Concurrency is limited (`moves/budget.ts`). Operators' moves count towards the limits but may exceed them.
 // - No balancing moves start while lost replicas are being rebuilt.
 
-import type { Context } from "../../src/kernel/context.js";
-import { isReshaping } from "../../src/ledger/fold.js";
-import type { Move, MoveCause } from "../../src/ledger/move.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import type { NodeId } from "../../src/names/subjects.js";
-import { drainTransfers } from "../../src/placement/drain.js";
-import type { FormerlyOn } from "../../src/placement/layout.js";
-import { type Counts, countOn, countsOf } from "../../src/placement/load.js";
-import { rebalance, type Transfer } from "../../src/placement/rebalance.js";
-import type { Ring } from "../../src/ring/ring.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import { isReshaping } from "../../src/control/ledger/fold.js";
+import type { Move, MoveCause } from "../../src/control/ledger/move.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
+import { drainTransfers } from "../../src/control/placement/drain.js";
+import type { FormerlyOn } from "../../src/control/placement/layout.js";
+import { type Counts, countOn, countsOf } from "../../src/control/placement/load.js";
+import { rebalance, type Transfer } from "../../src/control/placement/rebalance.js";
+import type { Ring } from "../../src/control/placement/ring.js";
 import { isFull, lacksRoomFor } from "./capacity.js";
 import { DiskRoom, rowBytesOf } from "./disk-room.js";
 import type { Draft } from "./draft.js";

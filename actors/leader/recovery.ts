@@ -4,16 +4,16 @@
 //   leader that merely lags behind its successor never begins a recovery.
 // - Recovery is automatic only if it cannot lose an acknowledged write.
 
-import type { Context } from "../../src/kernel/context.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import { type Incident, maxNoteLength } from "../../src/ledger/incidents.js";
-import { ledgerLost, lossOf, marksOf, standingOf } from "../../src/ledger/standing.js";
-import type { Tail } from "../../src/ledger/tail.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { NodeId } from "../../src/names/subjects.js";
-import type { Heartbeat } from "../../src/protocol/control.js";
-import type { RecoveryStatus } from "../../src/protocol/recovery-status.js";
+import type { Heartbeat } from "../../src/api/protocol/control.js";
+import type { RecoveryStatus } from "../../src/api/protocol/recovery-status.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import { type Incident, maxNoteLength } from "../../src/control/ledger/incidents.js";
+import { ledgerLost, lossOf, marksOf, standingOf } from "../../src/control/ledger/standing.js";
+import type { Tail } from "../../src/control/ledger/tail.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import type { LeaderConfig } from "./config.js";
 import { assess, isNeeded, type NodeReport, newestOf, nodeLines } from "./recovery/assessment.js";
 import { rebuiltView } from "./recovery/rebuild.js";

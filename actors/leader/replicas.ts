@@ -1,14 +1,14 @@
 // Records the replica states that nodes report, and rebuilds lost replicas.
 
-import type { Context } from "../../src/kernel/context.js";
-import { replicaOn } from "../../src/ledger/fold.js";
-import type { FragmentView, ReplicaView } from "../../src/ledger/view.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import type { FormerlyOn, LoadOf } from "../../src/placement/layout.js";
-import { countsOf } from "../../src/placement/load.js";
-import { repair } from "../../src/placement/repair.js";
-import type { ReplicaStatus } from "../../src/protocol/control.js";
-import { createRing, type Ring } from "../../src/ring/ring.js";
+import type { ReplicaStatus } from "../../src/api/protocol/control.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
+import { replicaOn } from "../../src/control/ledger/fold.js";
+import type { FragmentView, ReplicaView } from "../../src/control/ledger/view.js";
+import type { FormerlyOn, LoadOf } from "../../src/control/placement/layout.js";
+import { countsOf } from "../../src/control/placement/load.js";
+import { repair } from "../../src/control/placement/repair.js";
+import { createRing, type Ring } from "../../src/control/placement/ring.js";
 import { isFull } from "./capacity.js";
 import { DiskRoom } from "./disk-room.js";
 import type { Draft } from "./draft.js";

@@ -4,23 +4,23 @@
 // - A merge requires both fragments on the same nodes with all replicas caught up. Until it is done, the left primary's
 //   node has a replica of the right fragment.
 
-import { limits } from "../../src/config/limits.js";
-import { supports } from "../../src/config/versions.js";
-import { compareBytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
-import { capacityFault } from "../../src/ledger/capacity.js";
-import { type LedgerEvent, type SplitCause, splitCauses } from "../../src/ledger/event.js";
-import { areNeighbours, isReshaping, replicaOn } from "../../src/ledger/fold.js";
-import { isAboutToEnd } from "../../src/ledger/move.js";
-import { type Merge, requesters, type Split } from "../../src/ledger/reshape.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import type { NodeId } from "../../src/names/subjects.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
-import type { ReplicaStatus } from "../../src/protocol/control.js";
-import { decodeBound, positionOfBound } from "../../src/table/key.js";
-import { partitionSplitRemedy, splitKeyBefore, splitsPartitions } from "../../src/table/split-key.js";
-import type { Position, TableDef } from "../../src/table/table.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import type { ReplicaStatus } from "../../src/api/protocol/control.js";
+import { limits } from "../../src/base/config/limits.js";
+import { supports } from "../../src/base/config/versions.js";
+import { compareBytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import { capacityFault } from "../../src/control/ledger/capacity.js";
+import { type LedgerEvent, type SplitCause, splitCauses } from "../../src/control/ledger/event.js";
+import { areNeighbours, isReshaping, replicaOn } from "../../src/control/ledger/fold.js";
+import { isAboutToEnd } from "../../src/control/ledger/move.js";
+import { type Merge, requesters, type Split } from "../../src/control/ledger/reshape.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
+import { decodeBound, positionOfBound } from "../../src/data/table/key.js";
+import { partitionSplitRemedy, splitKeyBefore, splitsPartitions } from "../../src/data/table/split-key.js";
+import type { Position, TableDef } from "../../src/data/table/table.js";
 import type { Draft } from "./draft.js";
 import { splitRestriction } from "./indexes.js";
 import { fragmentIn } from "./moves/commands.js";

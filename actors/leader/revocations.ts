@@ -1,17 +1,17 @@
 // Turns requests to revoke tenant credentials, or to import revocations, into ledger events.
 
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
 import {
   clockMarginMs,
   expiredRevocations,
   maxCredentialLifetimeMs,
   maxRevocations,
   maxRevocationsById,
-} from "../../src/ledger/revocations.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+} from "../../src/control/ledger/revocations.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 
 const keptMs = maxCredentialLifetimeMs + clockMarginMs;
 

@@ -3,17 +3,17 @@
 // - It acts only after every node has reported its replicas.
 // - The target is stored in the ledger. A new leader keeps it, and replays the load history.
 
-import { fixedNodes, protectedNodes, type ScalingPolicy } from "../../src/config/policy.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { nodeTargetIn } from "../../src/ledger/conversion.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import type { ClusterView, NodeView } from "../../src/ledger/view.js";
-import { subjects } from "../../src/names/subjects.js";
-import { activeNodes, type ScaledNode } from "../../src/scaling/nodes.js";
-import { figuresOf, nextScalingStep, type ScalingOrder } from "../../src/scaling/order.js";
-import { scalingStatusText, scalingWarnings } from "../../src/scaling/status-text.js";
+import { fixedNodes, protectedNodes, type ScalingPolicy } from "../../src/base/config/policy.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { nodeTargetIn } from "../../src/control/ledger/conversion.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import type { ClusterView, NodeView } from "../../src/control/ledger/view.js";
+import { activeNodes, type ScaledNode } from "../../src/prediction/scaling/nodes.js";
+import { figuresOf, nextScalingStep, type ScalingOrder } from "../../src/prediction/scaling/order.js";
+import { scalingStatusText, scalingWarnings } from "../../src/prediction/scaling/status-text.js";
 import type { Draft } from "./draft.js";
 import { policyOf } from "./planner.js";
 import { expiredAbsent, isAbsent, releasedAbsent, scalerName } from "./scaling/absent-nodes.js";

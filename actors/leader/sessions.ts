@@ -3,11 +3,11 @@
 //   was granted a lease just before the election.
 // - Safety does not depend on this state surviving a crash; heartbeats rebuild it.
 
-import type { Timing } from "../../src/config/limits.js";
-import type { NodeCapacity } from "../../src/load/capacity.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import type { Heartbeat, HostDied, ReplicaStatus } from "../../src/protocol/control.js";
-import { type TrackedSpace, trackSpace } from "../../src/storage/space.js";
+import type { Heartbeat, HostDied, ReplicaStatus } from "../../src/api/protocol/control.js";
+import type { Timing } from "../../src/base/config/limits.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
+import { type TrackedSpace, trackSpace } from "../../src/control/storage/space.js";
+import type { NodeCapacity } from "../../src/prediction/load/capacity.js";
 import type { LeaseLengths } from "./lease-length.js";
 import { leaderTuning, leaseTuning } from "./tuning.js";
 

@@ -3,12 +3,12 @@
 // - A fragment that a user merged is not split by size until it has grown considerably.
 // - Such a split reads the fragment and blocks its moves, so a node runs one at a time, and none during a resize.
 
-import { supports } from "../../src/config/versions.js";
-import { emptyBytes, sameBytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import { defaultFragmentBytes, requesters } from "../../src/ledger/reshape.js";
-import type { FragmentId } from "../../src/names/subjects.js";
-import type { TableDef } from "../../src/table/table.js";
+import { supports } from "../../src/base/config/versions.js";
+import { emptyBytes, sameBytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import { defaultFragmentBytes, requesters } from "../../src/control/ledger/reshape.js";
+import type { TableDef } from "../../src/data/table/table.js";
 import type { Draft } from "./draft.js";
 import { isResizing } from "./moves/settling.js";
 import { policyOf } from "./planner.js";

@@ -2,15 +2,15 @@
 // - Parts are consecutive. Another writer's append aborts the attempt, and readers skip incomplete snapshots.
 // - The ledger is trimmed only after a complete snapshot, and keeps the last `ledgerKept` records before it.
 
-import { createAppender } from "../../src/kernel/appender.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { Effect, Effects, LogSubject, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import { snapshotPartsKept } from "../../src/ledger/capacity.js";
-import { cutSnapshot } from "../../src/ledger/snapshot.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { streams, subjects } from "../../src/names/subjects.js";
+import { createAppender } from "../../src/base/kernel/appender.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { Effect, Effects, LogSubject, WorldMessage } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
+import { snapshotPartsKept } from "../../src/control/ledger/capacity.js";
+import { cutSnapshot } from "../../src/control/ledger/snapshot.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import { leaderTuning } from "./tuning.js";
 
 export interface SnapshotStep {

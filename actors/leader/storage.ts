@@ -1,18 +1,18 @@
 // Records the sizes of tables, forecasts their growth, and gives autoscaling its minimum node count.
 // Invariant: while a size is unknown, nothing is recorded and no scale-in is allowed.
 
-import { supports } from "../../src/config/versions.js";
-import type { StorageOutlook } from "../../src/health/report.js";
-import type { Context } from "../../src/kernel/context.js";
-import { foreignTables } from "../../src/ledger/sizes.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { diskTuning } from "../../src/load/disk.js";
-import type { NodeId } from "../../src/names/subjects.js";
-import { growthOf, medianOf } from "../../src/storage/growth.js";
-import { type Caches, nodesForWorkingSet } from "../../src/storage/node-count.js";
-import { StorageForecast } from "../../src/storage/outlook.js";
-import { sizeText } from "../../src/storage/texts.js";
-import { dayMs, storageTuning } from "../../src/storage/tuning.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import type { StorageOutlook } from "../../src/control/health/report.js";
+import { foreignTables } from "../../src/control/ledger/sizes.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { growthOf, medianOf } from "../../src/control/storage/growth.js";
+import { type Caches, nodesForWorkingSet } from "../../src/control/storage/node-count.js";
+import { StorageForecast } from "../../src/control/storage/outlook.js";
+import { sizeText } from "../../src/control/storage/texts.js";
+import { dayMs, storageTuning } from "../../src/control/storage/tuning.js";
+import { diskTuning } from "../../src/prediction/load/disk.js";
 import { rowBytesOf, volumesIn } from "./disk-room.js";
 import type { Draft } from "./draft.js";
 import type { LeaderState } from "./state.js";

@@ -1,8 +1,8 @@
 // Decides which log stream the leader polls next, and when it creates one. Even an empty replicated stream costs its
 // servers CPU time, so one is added only if there are more nodes than streams, or if none can be trimmed.
 
-import type { StreamOutcome } from "../../src/kernel/effect.js";
-import type { ClusterView } from "../../src/ledger/view.js";
+import type { StreamOutcome } from "../../src/base/kernel/effect.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import { createdGroups, type LeaderConfig, ownGroups } from "./config.js";
 import { logTuning } from "./tuning.js";
 

@@ -1,21 +1,21 @@
 // Validates a new table and places its fragments and replicas.
 
-import { limits } from "../../src/config/limits.js";
-import { supports } from "../../src/config/versions.js";
-import { type Fault, fail, ok, type Result } from "../../src/kernel/fault.js";
-import { capacityFault, schemaFault } from "../../src/ledger/capacity.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { firstLsnOf } from "../../src/ledger/first-lsn.js";
-import { pointOf } from "../../src/ledger/history.js";
-import { tableNamed } from "../../src/ledger/lookup.js";
-import { eventsBytes } from "../../src/ledger/record.js";
-import { isName, partitionOfTable } from "../../src/names/subjects.js";
-import { countsOf } from "../../src/placement/load.js";
-import { homeStreams } from "../../src/placement/log-streams.js";
-import { placedIn, placeFragments } from "../../src/placement/place.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
-import { hashRange, splitRange } from "../../src/table/key.js";
-import type { PositionRange, TableDef } from "../../src/table/table.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import { limits } from "../../src/base/config/limits.js";
+import { supports } from "../../src/base/config/versions.js";
+import { type Fault, fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { isName, partitionOfTable } from "../../src/base/names/subjects.js";
+import { capacityFault, schemaFault } from "../../src/control/ledger/capacity.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { firstLsnOf } from "../../src/control/ledger/first-lsn.js";
+import { pointOf } from "../../src/control/ledger/history.js";
+import { tableNamed } from "../../src/control/ledger/lookup.js";
+import { eventsBytes } from "../../src/control/ledger/record.js";
+import { countsOf } from "../../src/control/placement/load.js";
+import { homeStreams } from "../../src/control/placement/log-streams.js";
+import { placedIn, placeFragments } from "../../src/control/placement/place.js";
+import { hashRange, splitRange } from "../../src/data/table/key.js";
+import type { PositionRange, TableDef } from "../../src/data/table/table.js";
 import { createdGroups } from "./config.js";
 import type { Draft } from "./draft.js";
 import { initialPartitionSplits } from "./partition-splits.js";

@@ -1,9 +1,9 @@
 // Lists the unfinished work whose progress the leader watches.
 
-import type { Context } from "../../src/kernel/context.js";
-import { type BackupReport, isRestorable } from "../../src/ledger/backup-reports.js";
-import type { Task } from "../../src/ledger/incidents.js";
-import type { ClusterView, FragmentView, ReplicaView } from "../../src/ledger/view.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type BackupReport, isRestorable } from "../../src/control/ledger/backup-reports.js";
+import type { Task } from "../../src/control/ledger/incidents.js";
+import type { ClusterView, FragmentView, ReplicaView } from "../../src/control/ledger/view.js";
 import { indexBuilds } from "./index-builds.js";
 import type { Sessions } from "./sessions.js";
 import type { LeaderState } from "./state.js";

@@ -1,6 +1,6 @@
 // Schedules the leader's periodic work. It runs less often while nothing changes, and always when a node's lease expires.
 
-import type { Effect } from "../../src/kernel/effect.js";
+import type { Effect } from "../../src/base/kernel/effect.js";
 import { goneAtMs } from "./members.js";
 import type { LeaderState } from "./state.js";
 import { leaderTuning } from "./tuning.js";

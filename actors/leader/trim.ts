@@ -9,18 +9,18 @@
 // - An unavailable fragment keeps its records, and the other logs leave its stream (`pinned-streams.ts`).
 // - An idle fragment is asked for a checkpoint, so that its old last record can be trimmed.
 
-import type { LogCoverage } from "../../src/health/report.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects, StreamState, Ticket, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { invariant } from "../../src/kernel/invariant.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import { logLocationOf } from "../../src/ledger/log-moves.js";
-import type { AbsorbedFragment } from "../../src/ledger/reshape.js";
-import type { ClusterView, FragmentView, ReplicaView } from "../../src/ledger/view.js";
-import { groupOfSegment, segmentOf, segmentStart } from "../../src/names/log-segments.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import { streams } from "../../src/names/subjects.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects, StreamState, Ticket, WorldMessage } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { groupOfSegment, segmentOf, segmentStart } from "../../src/base/names/log-segments.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
+import { streams } from "../../src/base/names/subjects.js";
+import type { LogCoverage } from "../../src/control/health/report.js";
+import { logLocationOf } from "../../src/control/ledger/log-moves.js";
+import type { AbsorbedFragment } from "../../src/control/ledger/reshape.js";
+import type { ClusterView, FragmentView, ReplicaView } from "../../src/control/ledger/view.js";
 import type { LeaderConfig } from "./config.js";
 import { CopyWatch } from "./copy-watch.js";
 import { type History, LogBudget, type LogSpace } from "./log-budget.js";

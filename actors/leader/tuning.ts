@@ -1,7 +1,7 @@
-// The leader's tuning values, and the relations between them. For the timing of leases, see `src/config/limits.ts`.
+// The leader's tuning values, and the relations between them. For the timing of leases, see `src/base/config/limits.ts`.
 
-import { defaultTiming, limits } from "../../src/config/limits.js";
-import { invariant } from "../../src/kernel/invariant.js";
+import { defaultTiming, limits } from "../../src/base/config/limits.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
 
 export const leaderTuning = {
   /** Interval of the periodic work while the cluster is changing, settled and idle. */

@@ -3,11 +3,11 @@
 //   trimmed only if it was unchanged between two polls, and the ledger read after that has no record beyond the view.
 // - The last message is kept: before 2.14.4, a purge of all messages could also remove a concurrent append.
 
-import type { Effects, StreamState, Ticket, WorldMessage } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { type FragmentId, streams } from "../../src/names/subjects.js";
+import type { Effects, StreamState, Ticket, WorldMessage } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { type FragmentId, streams } from "../../src/base/names/subjects.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 
 export interface UnusedStreams {
   /** Takes the result of polling a log stream. */

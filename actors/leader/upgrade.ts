@@ -5,7 +5,9 @@
 // 2. Supervisors see the decision and make older releases fail at startup (`cluster/supervisor/version-guard.ts`).
 // 3. Each partition's leader checks that no older process started meanwhile, and appends `clusterVersionRaised`.
 
-import { baseClusterVersion, protocolVersion } from "../../src/config/versions.js";
+import type { AdminAnswer } from "../../src/api/protocol/admin.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import { baseClusterVersion, protocolVersion } from "../../src/base/config/versions.js";
 import {
   type Effect,
   type Effects,
@@ -15,15 +17,13 @@ import {
   type Ticket,
   type VersionSurvey,
   type WorldMessage,
-} from "../../src/kernel/effect.js";
-import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
-import { pack } from "../../src/kernel/msgpack.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import type { Tail } from "../../src/ledger/tail.js";
-import { decodeVersionRecord, type VersionRecord, versionLog } from "../../src/ledger/version-record.js";
-import { streams } from "../../src/names/subjects.js";
-import type { AdminAnswer } from "../../src/protocol/admin.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+} from "../../src/base/kernel/effect.js";
+import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
+import { pack } from "../../src/base/kernel/msgpack.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { streams } from "../../src/base/names/subjects.js";
+import type { Tail } from "../../src/control/ledger/tail.js";
+import { decodeVersionRecord, type VersionRecord, versionLog } from "../../src/control/ledger/version-record.js";
 import type { LeaderConfig } from "./config.js";
 import { obstacles, outdatedProcesses, runningProcesses } from "./upgrade/obstacles.js";
 

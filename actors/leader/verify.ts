@@ -1,10 +1,10 @@
 // Passes an operator's request for a replica comparison to the primaries in heartbeat replies, and reports results.
 // Nothing is stored in the ledger. The client polls until a comparison at a later LSN appears.
 
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { tableNamed } from "../../src/ledger/lookup.js";
-import type { VerifyLine } from "../../src/protocol/admin.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+import type { VerifyLine } from "../../src/api/protocol/admin.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { tableNamed } from "../../src/control/ledger/lookup.js";
 import type { LeaderState } from "./state.js";
 
 type VerifyRequest = Extract<AdminRequest, { kind: "verify" }>;

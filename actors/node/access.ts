@@ -1,6 +1,6 @@
 // Derives a direct client's permissions from the subject that it was allowed to publish on.
 
-import { subjects } from "../../src/names/subjects.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import type { Access, NodeState } from "./state.js";
 
 const maxCachedSubjects = 1024;

@@ -5,17 +5,17 @@
 // - Such an operation has not been started. Commits and aborts are neither delayed nor pushed back.
 // - A wrong estimate of the capacity changes the slice size, not the throughput.
 
-import { limits } from "../../src/config/limits.js";
-import { FairQueue, type Flow, isWithinShare } from "../../src/flow/fair-queue.js";
-import { type Rate, RateLimiter } from "../../src/flow/rate-limiter.js";
-import { resolvesTransaction } from "../../src/fragment/participant.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Effect, type Effects, none } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import type { ConfiguredCapacity } from "../../src/load/capacity-limit.js";
-import { kindOf } from "../../src/load/kinds.js";
-import { estimatedWork } from "../../src/load/work.js";
-import type { Op } from "../../src/query/exec.js";
+import { limits } from "../../src/base/config/limits.js";
+import { FairQueue, type Flow, isWithinShare } from "../../src/base/flow/fair-queue.js";
+import { type Rate, RateLimiter } from "../../src/base/flow/rate-limiter.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effect, type Effects, none } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { resolvesTransaction } from "../../src/data/fragment/participant.js";
+import type { Op } from "../../src/data/query/exec.js";
+import type { ConfiguredCapacity } from "../../src/prediction/load/capacity-limit.js";
+import { kindOf } from "../../src/prediction/load/kinds.js";
+import { estimatedWork } from "../../src/prediction/load/work.js";
 import { deadlinePassed } from "../shard/answer.js";
 import { dispatchPart, onDone } from "./jobs.js";
 import type { AdmissionState, Job, NodeConfig, NodeState, QueuedOps } from "./state.js";

@@ -1,12 +1,12 @@
 // Extracts the part of the cluster view that a shard needs, so that most view changes do not reach it.
 
-import { supports } from "../../src/config/versions.js";
-import { type MergedFragment, mergedInto } from "../../src/ledger/lineage.js";
-import { logLocationOf } from "../../src/ledger/log-moves.js";
-import type { MovePhase } from "../../src/ledger/move.js";
-import type { ClusterView, FragmentView, NodeView } from "../../src/ledger/view.js";
-import { replicaSetId } from "../../src/log/replica-set.js";
-import type { FragmentId } from "../../src/names/subjects.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import { type MergedFragment, mergedInto } from "../../src/control/ledger/lineage.js";
+import { logLocationOf } from "../../src/control/ledger/log-moves.js";
+import type { MovePhase } from "../../src/control/ledger/move.js";
+import type { ClusterView, FragmentView, NodeView } from "../../src/control/ledger/view.js";
+import { replicaSetId } from "../../src/replication/log/replica-set.js";
 import type { Assignment } from "../shard/state.js";
 import type { NodeState } from "./state.js";
 

@@ -2,9 +2,15 @@
 // - No result depends on it, so any failure only ends the warming.
 // - One background prefetch runs at a time, sized by the node's pace. Fragments take turns, newest keys first.
 
-import { rowKey } from "../../src/fragment/layout.js";
-import { isCached, type Store } from "../../src/fragment/store.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
+import {
+  decodeRecentKeys,
+  decodeWarmingRequest,
+  isAboutWarming,
+  maxRecentKeys,
+  type RecentKeysAnswer,
+  type WarmingRequest,
+} from "../../src/api/protocol/warming.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
 import {
   type AskOutcome,
   type Effect,
@@ -13,21 +19,15 @@ import {
   type ReplyTo,
   type Request,
   type Ticket,
-} from "../../src/kernel/effect.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import type { MovePacer } from "../../src/load/move-pacer.js";
-import { RecentKeys } from "../../src/load/recent-keys.js";
-import { type FragmentId, type NodeId, subjects } from "../../src/names/subjects.js";
-import {
-  decodeRecentKeys,
-  decodeWarmingRequest,
-  isAboutWarming,
-  maxRecentKeys,
-  type RecentKeysAnswer,
-  type WarmingRequest,
-} from "../../src/protocol/warming.js";
-import type { FragmentOps } from "../../src/query/exec.js";
+} from "../../src/base/kernel/effect.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { type FragmentId, type NodeId, subjects } from "../../src/base/names/subjects.js";
+import { rowKey } from "../../src/data/fragment/layout.js";
+import { isCached, type Store } from "../../src/data/fragment/store.js";
+import type { FragmentOps } from "../../src/data/query/exec.js";
+import type { MovePacer } from "../../src/prediction/load/move-pacer.js";
+import { RecentKeys } from "../../src/prediction/load/recent-keys.js";
 
 const readsAtOnce = 64;
 const checksPerStep = 256;

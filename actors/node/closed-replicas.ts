@@ -2,12 +2,12 @@
 // The replica is reported as faulted, so the leader moves the primary role. It reopens from the store after a backoff;
 // a follower that keeps failing is replaced by a copy from the primary.
 
-import { emptyReplica } from "../../src/fragment/replica.js";
-import { readReplica } from "../../src/fragment/reshape.js";
-import { emptyBytes } from "../../src/kernel/bytes.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import type { FragmentId } from "../../src/names/subjects.js";
-import type { PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
+import type { PeerAnswer, PeerRequest } from "../../src/api/protocol/peer.js";
+import { emptyBytes } from "../../src/base/kernel/bytes.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import { emptyReplica } from "../../src/data/fragment/replica.js";
+import { readReplica } from "../../src/data/fragment/reshape.js";
 import { replicaClosed } from "../shard/answer.js";
 import { positionOf, reportIncident } from "../shard/status.js";
 import { failPartsOf } from "./jobs.js";

@@ -1,9 +1,9 @@
 // Tells from the ledger whether a node has spent CPU on copying or comparing replicas.
 
-import { replicasOn } from "../../src/ledger/lookup.js";
-import type { Move } from "../../src/ledger/move.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { NodeId } from "../../src/names/subjects.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import { replicasOn } from "../../src/control/ledger/lookup.js";
+import type { Move } from "../../src/control/ledger/move.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 
 /** The handovers that even out the primaries follow the last move within this time. */
 const handoversMs = 10_000;

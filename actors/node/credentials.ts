@@ -1,12 +1,12 @@
 // Enforces tenant credentials: restricts a batch's operations before they are queued, and rejects the forbidden ones.
 // Routers send commits and aborts without a credential, so a revocation leaves no row locked.
 
-import type { Context } from "../../src/kernel/context.js";
-import { type Fault, fault, type Result } from "../../src/kernel/fault.js";
-import type { FragmentOps, Op, OpResult } from "../../src/query/exec.js";
-import { tenantAt } from "../../src/table/tenant.js";
-import { malformedCredential, restrictOp, validityFault } from "../../src/tenant/access.js";
-import { credentialOf } from "../../src/tenant/credential.js";
+import { malformedCredential, restrictOp, validityFault } from "../../src/api/tenant/access.js";
+import { credentialOf } from "../../src/api/tenant/credential.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Fault, fault, type Result } from "../../src/base/kernel/fault.js";
+import type { FragmentOps, Op, OpResult } from "../../src/data/query/exec.js";
+import { tenantAt } from "../../src/data/table/tenant.js";
 import { noLease } from "../shard/answer.js";
 import type { Done } from "../shard/jobs.js";
 import type { Job, NodeState } from "./state.js";

@@ -1,9 +1,9 @@
 // Publishes the demand for each local primary in its replica status.
 
-import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
-import type { CountedCell } from "../../src/load/counter.js";
-import { type Demand, DemandMeter, demandDiffers } from "../../src/load/demand.js";
-import type { FragmentId } from "../../src/names/subjects.js";
+import { type Bytes, compareBytes } from "../../src/base/kernel/bytes.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import type { CountedCell } from "../../src/prediction/load/counter.js";
+import { type Demand, DemandMeter, demandDiffers } from "../../src/prediction/load/demand.js";
 import { cellsByFragment, localPrimary, type MixState, readableReplicas } from "./mixes.js";
 
 interface Tracked {

@@ -4,10 +4,17 @@
 // - Every load is answered once. An operation's load is rejected if its flow has queued too many or for too long,
 //   and at its deadline even if the disk never replies.
 
-import { limits } from "../../src/config/limits.js";
-import { FairQueue, type Flow } from "../../src/flow/fair-queue.js";
-import { type ActorId, type Effect, type Effects, none, type StoreRead, type Ticket } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
+import { limits } from "../../src/base/config/limits.js";
+import { FairQueue, type Flow } from "../../src/base/flow/fair-queue.js";
+import {
+  type ActorId,
+  type Effect,
+  type Effects,
+  none,
+  type StoreRead,
+  type Ticket,
+} from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
 import type { LoadRequest } from "../shard/jobs.js";
 import { nodeTuning } from "./tuning.js";
 

@@ -1,13 +1,13 @@
 // Tells the leader how full a node's disk is and which ledger it belongs to, and sends it the stored view on request.
 // The view travels in heartbeats, because a leader has no permission to send requests to nodes.
 
-import { metadataRange } from "../../src/fragment/layout.js";
-import { isEmptyRange } from "../../src/fragment/store.js";
-import { type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
-import { cutSnapshot } from "../../src/ledger/snapshot.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import type { DiskReport } from "../../src/protocol/control.js";
-import type { NodeSpace } from "../../src/storage/space.js";
+import type { DiskReport } from "../../src/api/protocol/control.js";
+import { type Bytes, emptyBytes } from "../../src/base/kernel/bytes.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { cutSnapshot } from "../../src/control/ledger/snapshot.js";
+import type { NodeSpace } from "../../src/control/storage/space.js";
+import { metadataRange } from "../../src/data/fragment/layout.js";
+import { isEmptyRange } from "../../src/data/fragment/store.js";
 import { parkedBytes } from "./parking.js";
 import type { NodeState, PartitionState } from "./state.js";
 

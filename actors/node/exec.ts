@@ -5,22 +5,22 @@
 // - A directly connected user may use only a share of the bound.
 // - The client group derives from the identity that the NATS server attached, here or at a router.
 
-import { limits } from "../../src/config/limits.js";
-import type { Flow } from "../../src/flow/fair-queue.js";
-import { resolvesTransaction } from "../../src/fragment/participant.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Effects, none, type Request } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import { backupGroup, groupOf, otherGroup, unnamedGroup } from "../../src/load/group.js";
-import { opRequestBytes } from "../../src/load/kinds.js";
-import { QueryRecorder } from "../../src/load/query-recorder.js";
-import { isTenantGroup, noTenant } from "../../src/load/tenant-group.js";
-import { estimatedWork } from "../../src/load/work.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import { decodeExec } from "../../src/protocol/exec-codec.js";
-import type { ExecRequest, FragmentOps, Op, OpResult } from "../../src/query/exec.js";
-import { isRangePhase } from "../../src/query/phase.js";
+import { decodeExec } from "../../src/api/protocol/exec-codec.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Flow } from "../../src/base/flow/fair-queue.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effects, none, type Request } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { resolvesTransaction } from "../../src/data/fragment/participant.js";
+import type { ExecRequest, FragmentOps, Op, OpResult } from "../../src/data/query/exec.js";
+import { isRangePhase } from "../../src/data/query/phase.js";
+import { backupGroup, groupOf, otherGroup, unnamedGroup } from "../../src/prediction/load/group.js";
+import { opRequestBytes } from "../../src/prediction/load/kinds.js";
+import { QueryRecorder } from "../../src/prediction/load/query-recorder.js";
+import { isTenantGroup, noTenant } from "../../src/prediction/load/tenant-group.js";
+import { estimatedWork } from "../../src/prediction/load/work.js";
 import { admit, isQueued } from "./admission.js";
 import { deniedResults, type Restricted, restrictBatch } from "./credentials.js";
 import { formerFoldingFault } from "./former-folding.js";

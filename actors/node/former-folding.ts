@@ -1,11 +1,11 @@
 // Keeps a library of release 0.3 from releasing a valid claim of a case-insensitive index. While its view predates the
 // upgrade, it compares accents differently, and may conclude that the claim's owner no longer has the value.
 
-import { supports } from "../../src/config/versions.js";
-import type { Fault } from "../../src/kernel/fault.js";
-import type { ExecRequest, Op } from "../../src/query/exec.js";
-import type { TableDef } from "../../src/table/table.js";
-import { tenantKeyChanged } from "../../src/tenant/planned-key.js";
+import { tenantKeyChanged } from "../../src/api/tenant/planned-key.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
+import type { ExecRequest, Op } from "../../src/data/query/exec.js";
+import type { TableDef } from "../../src/data/table/table.js";
 import type { NodeState } from "./state.js";
 
 /** Call for requests of clients. The fault makes the library refresh its view and start again. */

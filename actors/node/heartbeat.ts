@@ -7,23 +7,23 @@
 //   limit on outstanding ones.
 // - Heartbeats go to the last leader that replied while the ledger still names it, and otherwise to all candidates.
 
-import type { Timing } from "../../src/config/limits.js";
-import { protocolVersion } from "../../src/config/versions.js";
-import { ClusterClock } from "../../src/kernel/cluster-clock.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
-import { isFields } from "../../src/kernel/fields.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import { stallOf } from "../../src/load/disk.js";
-import { type CpuPressure, mayStall } from "../../src/load/pressure.js";
-import { type FragmentId, partitionOfFragment, subjects } from "../../src/names/subjects.js";
 import {
   decodeHeartbeatAnswer,
   type Heartbeat,
   type HeartbeatAnswer,
   type Renewal,
-} from "../../src/protocol/control.js";
-import { salvageHeartbeatAnswer } from "../../src/protocol/heartbeat-salvage.js";
+} from "../../src/api/protocol/control.js";
+import { salvageHeartbeatAnswer } from "../../src/api/protocol/heartbeat-salvage.js";
+import type { Timing } from "../../src/base/config/limits.js";
+import { protocolVersion } from "../../src/base/config/versions.js";
+import { ClusterClock } from "../../src/base/kernel/cluster-clock.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { AskOutcome, Effect, Effects, Ticket } from "../../src/base/kernel/effect.js";
+import { isFields } from "../../src/base/kernel/fields.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import { type FragmentId, partitionOfFragment, subjects } from "../../src/base/names/subjects.js";
+import { stallOf } from "../../src/prediction/load/disk.js";
+import { type CpuPressure, mayStall } from "../../src/prediction/load/pressure.js";
 import { reportIncident } from "../shard/status.js";
 import { diskReport, selectViewPart } from "./disk-report.js";
 import { isIdle, isWorking, maySkipHeartbeat } from "./idleness.js";

@@ -1,11 +1,11 @@
 // Finds the key, or the tail of a growing key, that caused most of this node's load in a sample interval, for the health verdict.
 
-import { type HotKey, minHotKeyShare } from "../../src/health/signals.js";
-import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
-import type { CountedCell } from "../../src/load/counter.js";
-import { isHotTail } from "../../src/load/key-trend.js";
-import { loadKinds } from "../../src/load/kinds.js";
-import type { FragmentId } from "../../src/names/subjects.js";
+import { type Bytes, compareBytes } from "../../src/base/kernel/bytes.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import { type HotKey, minHotKeyShare } from "../../src/control/health/signals.js";
+import type { CountedCell } from "../../src/prediction/load/counter.js";
+import { isHotTail } from "../../src/prediction/load/key-trend.js";
+import { loadKinds } from "../../src/prediction/load/kinds.js";
 import type { NodeState } from "./state.js";
 import { nodeTuning } from "./tuning.js";
 

@@ -1,8 +1,8 @@
 // Lists the hottest keys of this node's busiest primaries.
 
-import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import type { HotKeys, PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
+import type { HotKeys, PeerAnswer, PeerRequest } from "../../src/api/protocol/peer.js";
+import type { Effects, ReplyTo } from "../../src/base/kernel/effect.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
 import type { NodeState } from "./state.js";
 import { nodeTuning } from "./tuning.js";
 

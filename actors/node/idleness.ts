@@ -1,8 +1,8 @@
 // Halves the heartbeat rate of a node that has nothing to do. Its lease keeps its length, so failover is no slower.
 // Invariant: the interval is lengthened only by a prompt reply, so a lost heartbeat is repeated within the lease.
 
-import { isSmallQuota } from "../../src/load/pressure.js";
-import type { ReplicaStatus } from "../../src/protocol/control.js";
+import type { ReplicaStatus } from "../../src/api/protocol/control.js";
+import { isSmallQuota } from "../../src/prediction/load/pressure.js";
 import type { Beat, NodeState } from "./state.js";
 
 const idleAfterMs = 1000;

@@ -1,16 +1,16 @@
 // Dispatches a batch's operations to their shards, collects the results in any order and replies once.
 
-import type { Effect, Effects } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import type { Fault } from "../../src/kernel/fault.js";
-import { fault, retryOf } from "../../src/kernel/fault.js";
-import { addAnyCopy, addTo } from "../../src/load/counter.js";
-import { isForAnyCopy, kindOf, opReplyBytes, opRequestBytes } from "../../src/load/kinds.js";
-import { endingOf, noteIn } from "../../src/load/tally.js";
-import { requestWork, returnedRows } from "../../src/load/work.js";
-import type { FragmentId } from "../../src/names/subjects.js";
-import { encodeExecReply } from "../../src/protocol/exec-codec.js";
-import type { FragmentOps, Op, OpResult } from "../../src/query/exec.js";
+import { encodeExecReply } from "../../src/api/protocol/exec-codec.js";
+import type { Effect, Effects } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
+import { fault, retryOf } from "../../src/base/kernel/fault.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import type { FragmentOps, Op, OpResult } from "../../src/data/query/exec.js";
+import { addAnyCopy, addTo } from "../../src/prediction/load/counter.js";
+import { isForAnyCopy, kindOf, opReplyBytes, opRequestBytes } from "../../src/prediction/load/kinds.js";
+import { endingOf, noteIn } from "../../src/prediction/load/tally.js";
+import { requestWork, returnedRows } from "../../src/prediction/load/work.js";
 import { replicaClosed } from "../shard/answer.js";
 import type { Done, Slot } from "../shard/jobs.js";
 import type { Reader } from "../shard/state.js";

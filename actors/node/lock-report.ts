@@ -1,8 +1,8 @@
 // Lists the oldest row locks of this node's primaries.
 
-import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
-import { type HeldRow, maxReportedLocks, type PeerAnswer } from "../../src/protocol/peer.js";
-import { linesThatFit } from "../../src/protocol/reply-page.js";
+import { type HeldRow, maxReportedLocks, type PeerAnswer } from "../../src/api/protocol/peer.js";
+import { linesThatFit } from "../../src/api/protocol/reply-page.js";
+import type { Effects, ReplyTo } from "../../src/base/kernel/effect.js";
 import type { NodeState } from "./state.js";
 
 export function answerLocks({ shared }: NodeState, from: ReplyTo, nowMs: number): Effects {

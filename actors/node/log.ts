@@ -1,13 +1,10 @@
 // Delivers log records to a node's shards. Also reads and writes shared subjects, on which one message carries records
 // of several fragments.
 
-import type { Context } from "../../src/kernel/context.js";
-import { type Effect, type Effects, type LogRecord, none, type WorldMessage } from "../../src/kernel/effect.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import { allSets } from "../../src/log/replica-set.js";
-import { decodeShared, released } from "../../src/log/shared-message.js";
-import { defaultSharing, SharedWriter } from "../../src/log/shared-writer.js";
-import { segmentOf, segmentStart } from "../../src/names/log-segments.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effect, type Effects, type LogRecord, none, type WorldMessage } from "../../src/base/kernel/effect.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import { segmentOf, segmentStart } from "../../src/base/names/log-segments.js";
 import {
   type FragmentId,
   fragmentOfSubject,
@@ -15,7 +12,10 @@ import {
   segmentOfSubject,
   streams,
   subjects,
-} from "../../src/names/subjects.js";
+} from "../../src/base/names/subjects.js";
+import { allSets } from "../../src/replication/log/replica-set.js";
+import { decodeShared, released } from "../../src/replication/log/shared-message.js";
+import { defaultSharing, SharedWriter } from "../../src/replication/log/shared-writer.js";
 import type { ShardReport } from "../shard/state.js";
 import { noteDelivery } from "../shard/subscription.js";
 import type { NodeState } from "./state.js";

@@ -2,11 +2,11 @@
 // The mix is part of the fragment's status. To keep heartbeats small, it is updated only when it changes by
 // `minChange`.
 
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import type { CountedCell } from "../../src/load/counter.js";
-import { isWrite, unservedKind } from "../../src/load/kinds.js";
-import { createMixMeter, type Mix, type Served } from "../../src/load/mix.js";
-import { type FragmentId, type NodeId, partitionOfFragment } from "../../src/names/subjects.js";
+import { type FragmentId, type NodeId, partitionOfFragment } from "../../src/base/names/subjects.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
+import type { CountedCell } from "../../src/prediction/load/counter.js";
+import { isWrite, unservedKind } from "../../src/prediction/load/kinds.js";
+import { createMixMeter, type Mix, type Served } from "../../src/prediction/load/mix.js";
 import type { SharedState } from "../shard/state.js";
 import type { NodeState } from "./state.js";
 import { nodeTuning } from "./tuning.js";

@@ -2,7 +2,7 @@
 // one was replaced while it was cut off. Assignments and subjects name only the node, so both processes would otherwise
 // append as the primary of one epoch, and answer the same requests.
 
-import type { ClusterView } from "../../src/ledger/view.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import type { NodeConfig, NodeState } from "./state.js";
 
 /** Whether the view's assignments are meant for a process that is neither this one nor an earlier run on its store. */

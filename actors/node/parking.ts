@@ -4,9 +4,22 @@
 // - The list of parked ranges changes in the same commit as the metadata and the rows.
 // - Discarding never deletes a row in the range of a local replica.
 
-import { limits } from "../../src/config/limits.js";
-import { supports } from "../../src/config/versions.js";
-import { indexesRange, metadataKey, metadataRange, otherIndexRanges, tablePrefix } from "../../src/fragment/layout.js";
+import { limits } from "../../src/base/config/limits.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effect, type Effects, none, type StoreClear } from "../../src/base/kernel/effect.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import type { Incident } from "../../src/control/ledger/event.js";
+import { includes, marksOf } from "../../src/control/ledger/standing.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
+import { isShortOfSpace } from "../../src/control/storage/space.js";
+import {
+  indexesRange,
+  metadataKey,
+  metadataRange,
+  otherIndexRanges,
+  tablePrefix,
+} from "../../src/data/fragment/layout.js";
 import {
   defaultParkedHours,
   isParked,
@@ -15,22 +28,15 @@ import {
   prefixOfParked,
   readParked,
   withoutParked,
-} from "../../src/fragment/parked.js";
-import { overlapsAny, withoutRange } from "../../src/fragment/range.js";
-import { baselinesOf, emptyReplica, metadataWrite, type Replica } from "../../src/fragment/replica.js";
-import { replicasWithPrefix, rowClears } from "../../src/fragment/reshape.js";
-import { isEmptyRange, type Store } from "../../src/fragment/store.js";
-import { orphanKeys } from "../../src/indexes/orphans.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Effect, type Effects, none, type StoreClear } from "../../src/kernel/effect.js";
-import type { Incident } from "../../src/ledger/event.js";
-import { includes, marksOf } from "../../src/ledger/standing.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import type { FragmentId } from "../../src/names/subjects.js";
-import { isShortOfSpace } from "../../src/storage/space.js";
-import type { PositionRange } from "../../src/table/table.js";
-import type { ChangeHistory } from "../../src/tracking/change-history.js";
-import { trackingTuning } from "../../src/tracking/tuning.js";
+} from "../../src/data/fragment/parked.js";
+import { overlapsAny, withoutRange } from "../../src/data/fragment/range.js";
+import { baselinesOf, emptyReplica, metadataWrite, type Replica } from "../../src/data/fragment/replica.js";
+import { replicasWithPrefix, rowClears } from "../../src/data/fragment/reshape.js";
+import { isEmptyRange, type Store } from "../../src/data/fragment/store.js";
+import { orphanKeys } from "../../src/data/indexes/orphans.js";
+import type { PositionRange } from "../../src/data/table/table.js";
+import type { ChangeHistory } from "../../src/replication/tracking/change-history.js";
+import { trackingTuning } from "../../src/replication/tracking/tuning.js";
 import { exceptRows } from "../shard/copy-range.js";
 import { requestOrphanSweep } from "../shard/indexes.js";
 import { historyOf, parkedIn, parkedOf, setParked } from "../shard/shared-copies.js";

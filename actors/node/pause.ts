@@ -1,9 +1,9 @@
 // Pauses transactions on this node: new ones are rejected, and running ones finish.
 
-import { limits } from "../../src/config/limits.js";
-import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
-import type { HeartbeatAnswer } from "../../src/protocol/control.js";
-import type { PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
+import type { HeartbeatAnswer } from "../../src/api/protocol/control.js";
+import type { PeerAnswer, PeerRequest } from "../../src/api/protocol/peer.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Effects, ReplyTo } from "../../src/base/kernel/effect.js";
 import { type TableRef, tableKey } from "../shard/table-pause.js";
 import type { NodeState } from "./state.js";
 
@@ -36,7 +36,7 @@ function pauseTable(state: NodeState, table: TableRef, forMs: number, nowMs: num
   return { paused: { kept: before !== undefined, quiet, until: { term: view.term, timeMs: untilMs } } };
 }
 
-/** Ends the pauses of tables whose drop can no longer commit (`src/ledger/drop-fence.ts`). */
+/** Ends the pauses of tables whose drop can no longer commit (`src/control/ledger/drop-fence.ts`). */
 export function resumeTables({ shared, partitions }: NodeState, partition: number, answer: HeartbeatAnswer): void {
   const view = partitions[partition]?.tail.view;
   if (view === undefined || answer.term !== view.term || answer.viewSeq > view.seq) return;

@@ -1,9 +1,9 @@
 // Periodically determines the durable log positions of all replicas with one commit, for reporting to the leader.
 // Doing so per record would cost as much as applying it, and only log trimming and the planner's sizes depend on it.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects, Ticket } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects, Ticket } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
 import type { NodeState, Positions } from "./state.js";
 import { nodeTuning } from "./tuning.js";
 

@@ -1,12 +1,12 @@
 // Reports the node's query statistics.
 // Time is derived from work, because an actor has no clock within a step, and a write mostly waits for its log.
 
-import { explainPlan } from "../../src/indexes/explain.js";
-import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
-import { tableNamed } from "../../src/ledger/lookup.js";
-import type { ShapeCounters } from "../../src/load/query-statistics.js";
-import { maxReportedShapes, type PeerAnswer, type PeerRequest, type ShapeReport } from "../../src/protocol/peer.js";
-import type { TableDef } from "../../src/table/table.js";
+import { maxReportedShapes, type PeerAnswer, type PeerRequest, type ShapeReport } from "../../src/api/protocol/peer.js";
+import type { Effects, ReplyTo } from "../../src/base/kernel/effect.js";
+import { tableNamed } from "../../src/control/ledger/lookup.js";
+import { explainPlan } from "../../src/data/indexes/explain.js";
+import type { TableDef } from "../../src/data/table/table.js";
+import type { ShapeCounters } from "../../src/prediction/load/query-statistics.js";
 import type { NodeState } from "./state.js";
 
 export function answerQueries(

@@ -1,13 +1,13 @@
 // Passes the quota definitions to a node's meter, and reports demand and storage use to the leader.
 
-import type { Effects } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { layoutOf } from "../../src/ledger/layout.js";
-import { quotasFingerprint } from "../../src/ledger/settings.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { QuotaReport } from "../../src/protocol/quota-shares.js";
-import type { Marks } from "../../src/quota/meter.js";
-import { usageOf } from "../../src/quota/reservations.js";
+import type { QuotaReport } from "../../src/api/protocol/quota-shares.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { layoutOf } from "../../src/control/ledger/layout.js";
+import { quotasFingerprint } from "../../src/control/ledger/settings.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import type { Marks } from "../../src/control/quota/meter.js";
+import { usageOf } from "../../src/control/quota/reservations.js";
 import type { NodeState } from "./state.js";
 
 /** Quotas are stored in the first partition's ledger. A change makes each shard recheck row ownership. */

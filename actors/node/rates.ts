@@ -3,12 +3,12 @@
 //   other tenants and groups of their message.
 // - Operations use all their rates or none, so that a refusal by one does not use up another.
 
-import type { Rate } from "../../src/flow/rate-limiter.js";
-import { resolvesTransaction } from "../../src/fragment/participant.js";
-import { type Effects, none } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { everyTenant, noTenant } from "../../src/load/tenant-group.js";
-import type { Op } from "../../src/query/exec.js";
+import type { Rate } from "../../src/base/flow/rate-limiter.js";
+import { type Effects, none } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { resolvesTransaction } from "../../src/data/fragment/participant.js";
+import type { Op } from "../../src/data/query/exec.js";
+import { everyTenant, noTenant } from "../../src/prediction/load/tenant-group.js";
 import type { Done } from "../shard/jobs.js";
 import { onDone } from "./jobs.js";
 import type { Job, NodeState } from "./state.js";

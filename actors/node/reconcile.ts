@@ -5,7 +5,18 @@
 //   holds its range.
 // - The log may be ahead of the ledger. A child that the ledger does not show yet is kept while its parent is here.
 
-import { defaultCopyBounds } from "../../src/fragment/copy-rate.js";
+import type { Effect, Effects, Level, StoreClear } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
+import { childFailed } from "../../src/base/kernel/kernel.js";
+import { type FragmentId, partitionOfFragment } from "../../src/base/names/subjects.js";
+import { numberOf, replicaOn } from "../../src/control/ledger/fold.js";
+import { logLocationOf } from "../../src/control/ledger/log-moves.js";
+import { replicasOn } from "../../src/control/ledger/lookup.js";
+import { nodeSupports } from "../../src/control/ledger/node-versions.js";
+import { lossOf, standingOf } from "../../src/control/ledger/standing.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
+import { defaultCopyBounds } from "../../src/data/fragment/copy-rate.js";
 import {
   fragmentOfKey,
   isRowKey,
@@ -13,23 +24,12 @@ import {
   metadataRange,
   tablePrefix,
   windowRange,
-} from "../../src/fragment/layout.js";
-import { intersect } from "../../src/fragment/range.js";
-import { decodeReplicaMetadata, emptyReplica, metadataWrite, type Replica } from "../../src/fragment/replica.js";
-import { clearsAmong, clearsOf, readReplica } from "../../src/fragment/reshape.js";
-import { isSuperseded } from "../../src/fragment/superseded.js";
-import { prepareIndexes } from "../../src/indexes/entries.js";
-import type { Effect, Effects, Level, StoreClear } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import { invariant } from "../../src/kernel/invariant.js";
-import { childFailed } from "../../src/kernel/kernel.js";
-import { numberOf, replicaOn } from "../../src/ledger/fold.js";
-import { logLocationOf } from "../../src/ledger/log-moves.js";
-import { replicasOn } from "../../src/ledger/lookup.js";
-import { nodeSupports } from "../../src/ledger/node-versions.js";
-import { lossOf, standingOf } from "../../src/ledger/standing.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
+} from "../../src/data/fragment/layout.js";
+import { intersect } from "../../src/data/fragment/range.js";
+import { decodeReplicaMetadata, emptyReplica, metadataWrite, type Replica } from "../../src/data/fragment/replica.js";
+import { clearsAmong, clearsOf, readReplica } from "../../src/data/fragment/reshape.js";
+import { isSuperseded } from "../../src/data/fragment/superseded.js";
+import { prepareIndexes } from "../../src/data/indexes/entries.js";
 import type { Assignment, ShardReport } from "../shard/state.js";
 import { reportIncident } from "../shard/status.js";
 import { createShard } from "../shard.js";

@@ -1,9 +1,9 @@
 // Decides whether a node may send a renewal, which is a heartbeat that only says that nothing has changed.
 // Invariant: the leader has acknowledged everything that a renewal omits, except free disk space.
 
-import { supports } from "../../src/config/versions.js";
-import { stallOf } from "../../src/load/disk.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
+import { supports } from "../../src/base/config/versions.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { stallOf } from "../../src/prediction/load/disk.js";
 import type { NodeState, PartitionState, Reported } from "./state.js";
 
 /** Refreshes free disk space, the capacity of peers, and monitors that have just started. */

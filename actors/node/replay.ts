@@ -1,8 +1,8 @@
 // Notices when a node has made up for the writes that its store lost in a crash. Until then they are only in the log.
 
-import { replicasOn } from "../../src/ledger/lookup.js";
-import { standingOf } from "../../src/ledger/standing.js";
-import type { ReplicaStatus } from "../../src/protocol/control.js";
+import type { ReplicaStatus } from "../../src/api/protocol/control.js";
+import { replicasOn } from "../../src/control/ledger/lookup.js";
+import { standingOf } from "../../src/control/ledger/standing.js";
 import type { NodeState, PartitionState } from "./state.js";
 
 const atLogEnd: readonly (ReplicaStatus["state"] | undefined)[] = ["serving", "following", "attached"];

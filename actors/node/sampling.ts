@@ -2,21 +2,21 @@
 // - Intervals are numbered by the wall clock, and their duration is measured on the monotonic clock.
 // - Unstored samples are resent in the next interval. Beyond a bound, the oldest are dropped and counted.
 
-import { limits } from "../../src/config/limits.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import type { CapacityMeter } from "../../src/load/capacity.js";
-import { type CountedCell, createCounter, type LoadCounter } from "../../src/load/counter.js";
-import { type GaugeReading, type Gauges, silentGauges } from "../../src/load/gauges.js";
-import { isWrite, loadKinds, unservedKind } from "../../src/load/kinds.js";
-import { LargestTenants } from "../../src/load/largest-tenants.js";
-import { encodeSample, type LoadCell, type NodeLoad, type Sample } from "../../src/load/sample.js";
-import { createTallies, type Tallies } from "../../src/load/tally.js";
-import { createUnservedLoad, type UnservedLoad } from "../../src/load/unserved.js";
-import { applyWork } from "../../src/load/work.js";
-import { type NodeId, subjects } from "../../src/names/subjects.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { AskOutcome, Effect, Effects, Ticket } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { type NodeId, subjects } from "../../src/base/names/subjects.js";
+import type { CapacityMeter } from "../../src/prediction/load/capacity.js";
+import { type CountedCell, createCounter, type LoadCounter } from "../../src/prediction/load/counter.js";
+import { type GaugeReading, type Gauges, silentGauges } from "../../src/prediction/load/gauges.js";
+import { isWrite, loadKinds, unservedKind } from "../../src/prediction/load/kinds.js";
+import { LargestTenants } from "../../src/prediction/load/largest-tenants.js";
+import { encodeSample, type LoadCell, type NodeLoad, type Sample } from "../../src/prediction/load/sample.js";
+import { createTallies, type Tallies } from "../../src/prediction/load/tally.js";
+import { createUnservedLoad, type UnservedLoad } from "../../src/prediction/load/unserved.js";
+import { applyWork } from "../../src/prediction/load/work.js";
 
 export const sampleTimer = "sample";
 const askTimeoutMs = 2000;

@@ -1,11 +1,11 @@
 // Schedules log scrubbing for this node's primaries, one at a time and each once per round.
 // Shards read their own subjects. The node's shared subjects are read here, once for all fragments.
 
-import { limits } from "../../src/config/limits.js";
-import { decodeRecord } from "../../src/fragment/record.js";
-import type { Effects, LogRecord, ReadOutcome, WorldMessage } from "../../src/kernel/effect.js";
-import { decodeShared, released } from "../../src/log/shared-message.js";
-import { type FragmentId, streams } from "../../src/names/subjects.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Effects, LogRecord, ReadOutcome, WorldMessage } from "../../src/base/kernel/effect.js";
+import { type FragmentId, streams } from "../../src/base/names/subjects.js";
+import { decodeRecord } from "../../src/data/fragment/record.js";
+import { decodeShared, released } from "../../src/replication/log/shared-message.js";
 import { chargeScrub, scrubPauseMs } from "../shard/scrub.js";
 import type { NodeState, ScrubRound, SharedScrub } from "./state.js";
 import { nodeTuning } from "./tuning.js";

@@ -1,10 +1,10 @@
 // Rejects requests that a client planned with a view from another history of the cluster. After a rollback or restore,
 // the same ids can name other tables and fragments.
 
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { relationOf } from "../../src/ledger/history.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import type { ExecRequest } from "../../src/query/exec.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { relationOf } from "../../src/control/ledger/history.js";
+import type { ExecRequest } from "../../src/data/query/exec.js";
 import type { NodeState } from "./state.js";
 
 // A client reacts to this code by refreshing its view.

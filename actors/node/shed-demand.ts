@@ -1,11 +1,11 @@
 // Adds the demand that routers and clients have shed to this node's load, and tracks senders that are saturated.
 // A client can report only for its own group or a tenant, for the table of its request, and in proportion to what it sends.
 
-import type { SaturatedSender } from "../../src/health/signals.js";
-import { addUnserved, type Cell } from "../../src/load/counter.js";
-import { loadKinds } from "../../src/load/kinds.js";
-import type { ExecRequest } from "../../src/query/exec.js";
-import { maxShedPerOperation, type ShedDemand } from "../../src/query/exec-options.js";
+import type { SaturatedSender } from "../../src/control/health/signals.js";
+import type { ExecRequest } from "../../src/data/query/exec.js";
+import { maxShedPerOperation, type ShedDemand } from "../../src/data/query/exec-options.js";
+import { addUnserved, type Cell } from "../../src/prediction/load/counter.js";
+import { loadKinds } from "../../src/prediction/load/kinds.js";
 
 const maxSenders = 32;
 

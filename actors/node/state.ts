@@ -1,12 +1,10 @@
 // Types for a node's configuration, shards, leases and outstanding requests.
 
-import type { Timing } from "../../src/config/limits.js";
-import type { FairQueue, Flow } from "../../src/flow/fair-queue.js";
-import type { RateLimiter } from "../../src/flow/rate-limiter.js";
-import type { CopyBounds } from "../../src/fragment/copy-rate.js";
-import type { ParkedRange } from "../../src/fragment/parked.js";
-import type { Store } from "../../src/fragment/store.js";
-import type { RecentSamples } from "../../src/health/recent-samples.js";
+import type { HostSettings } from "../../src/api/options/derived.js";
+import type { QuotaReport } from "../../src/api/protocol/quota-shares.js";
+import type { Timing } from "../../src/base/config/limits.js";
+import type { FairQueue, Flow } from "../../src/base/flow/fair-queue.js";
+import type { RateLimiter } from "../../src/base/flow/rate-limiter.js";
 import type {
   ActorId,
   Effects,
@@ -16,34 +14,36 @@ import type {
   Request,
   Ticket,
   WorldMessage,
-} from "../../src/kernel/effect.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import type { IdMap } from "../../src/kernel/id-map.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import type { MergedFragment } from "../../src/ledger/lineage.js";
-import type { StoredView } from "../../src/ledger/stored-view.js";
-import type { Tail } from "../../src/ledger/tail.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { CapacityLimit, CapacityMeter } from "../../src/load/capacity.js";
-import type { Cell } from "../../src/load/counter.js";
-import type { Gauges } from "../../src/load/gauges.js";
-import type { ClientGroups } from "../../src/load/group.js";
-import type { KeyTrend } from "../../src/load/key-trend.js";
-import type { MixMeter } from "../../src/load/mix.js";
-import type { QueryRecorder } from "../../src/load/query-recorder.js";
-import type { QueryStatistics } from "../../src/load/query-statistics.js";
-import type { ResourceGauge } from "../../src/load/resources.js";
-import type { Tally } from "../../src/load/tally.js";
-import type { TenantGroup } from "../../src/load/tenant-group.js";
-import type { SharedReader } from "../../src/log/shared-reader.js";
-import type { SharedWriter, Sharing } from "../../src/log/shared-writer.js";
-import type { LogLocation } from "../../src/names/log-segments.js";
-import type { DirectAccess, FragmentId, MemberId, NodeId } from "../../src/names/subjects.js";
-import type { HostSettings } from "../../src/options/derived.js";
-import type { QuotaReport } from "../../src/protocol/quota-shares.js";
-import type { FragmentOps, OpResult } from "../../src/query/exec.js";
-import type { Marks } from "../../src/quota/meter.js";
-import type { TableDef } from "../../src/table/table.js";
+} from "../../src/base/kernel/effect.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import type { IdMap } from "../../src/base/kernel/id-map.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import type { LogLocation } from "../../src/base/names/log-segments.js";
+import type { DirectAccess, FragmentId, MemberId, NodeId } from "../../src/base/names/subjects.js";
+import type { RecentSamples } from "../../src/control/health/recent-samples.js";
+import type { MergedFragment } from "../../src/control/ledger/lineage.js";
+import type { StoredView } from "../../src/control/ledger/stored-view.js";
+import type { Tail } from "../../src/control/ledger/tail.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import type { Marks } from "../../src/control/quota/meter.js";
+import type { CopyBounds } from "../../src/data/fragment/copy-rate.js";
+import type { ParkedRange } from "../../src/data/fragment/parked.js";
+import type { Store } from "../../src/data/fragment/store.js";
+import type { FragmentOps, OpResult } from "../../src/data/query/exec.js";
+import type { TableDef } from "../../src/data/table/table.js";
+import type { CapacityLimit, CapacityMeter } from "../../src/prediction/load/capacity.js";
+import type { Cell } from "../../src/prediction/load/counter.js";
+import type { Gauges } from "../../src/prediction/load/gauges.js";
+import type { ClientGroups } from "../../src/prediction/load/group.js";
+import type { KeyTrend } from "../../src/prediction/load/key-trend.js";
+import type { MixMeter } from "../../src/prediction/load/mix.js";
+import type { QueryRecorder } from "../../src/prediction/load/query-recorder.js";
+import type { QueryStatistics } from "../../src/prediction/load/query-statistics.js";
+import type { ResourceGauge } from "../../src/prediction/load/resources.js";
+import type { Tally } from "../../src/prediction/load/tally.js";
+import type { TenantGroup } from "../../src/prediction/load/tenant-group.js";
+import type { SharedReader } from "../../src/replication/log/shared-reader.js";
+import type { SharedWriter, Sharing } from "../../src/replication/log/shared-writer.js";
 import type { Assignment, ShardReport, SharedState } from "../shard/state.js";
 import type { CacheWarmer } from "./cache-warmer.js";
 import type { DiskReads } from "./disk-reads.js";

@@ -1,8 +1,8 @@
 // Selects the replica statuses for one heartbeat. Those that do not fit follow in the next ones, oldest change first.
 
-import { pack } from "../../src/kernel/msgpack.js";
-import { type FragmentId, partitionOfFragment } from "../../src/names/subjects.js";
-import type { Heartbeat } from "../../src/protocol/control.js";
+import type { Heartbeat } from "../../src/api/protocol/control.js";
+import { pack } from "../../src/base/kernel/msgpack.js";
+import { type FragmentId, partitionOfFragment } from "../../src/base/names/subjects.js";
 import type { SharedState } from "../shard/state.js";
 import type { ShardSlot } from "./state.js";
 import { nodeTuning } from "./tuning.js";

@@ -1,10 +1,10 @@
 // Keeps a node's capacity estimate in its store. It is stored per core, because the next run may have another CPU
 // limit.
 
-import { capacityKey } from "../../src/fragment/layout.js";
-import type { Store } from "../../src/fragment/store.js";
-import { type Effects, none } from "../../src/kernel/effect.js";
-import type { Prior } from "../../src/load/efficiency.js";
+import { type Effects, none } from "../../src/base/kernel/effect.js";
+import { capacityKey } from "../../src/data/fragment/layout.js";
+import type { Store } from "../../src/data/fragment/store.js";
+import type { Prior } from "../../src/prediction/load/efficiency.js";
 import type { NodeState } from "./state.js";
 
 const minChange = 0.05;

@@ -6,11 +6,11 @@
 // - Likewise, a subscription for new replicas starts at the end of the stream: their copies contain the earlier records.
 // - Subjects are removed only at that later time, which spares a consumer while replicas come and go.
 
-import { readReplica } from "../../src/fragment/reshape.js";
-import type { Effect, Effects, StreamOutcome, Ticket } from "../../src/kernel/effect.js";
-import { allSets } from "../../src/log/replica-set.js";
-import { segmentOf, streamSeqOf } from "../../src/names/log-segments.js";
-import { streams, subjects } from "../../src/names/subjects.js";
+import type { Effect, Effects, StreamOutcome, Ticket } from "../../src/base/kernel/effect.js";
+import { segmentOf, streamSeqOf } from "../../src/base/names/log-segments.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
+import { readReplica } from "../../src/data/fragment/reshape.js";
+import { allSets } from "../../src/replication/log/replica-set.js";
 import type { NodeState, ShardSlot, Subscriptions } from "./state.js";
 import { nodeTuning } from "./tuning.js";
 

@@ -2,12 +2,15 @@
 // - No result depends on it, so rows may change while they are read.
 // - Rows are read in slices, each loaded in the background first. Surveys take turns.
 
-import { limits } from "../../src/config/limits.js";
-import { documentStart, positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
-import { isLockEntry } from "../../src/fragment/lock-entry.js";
-import { rangeAround } from "../../src/fragment/range.js";
-import { type Store, salvage, spanOf } from "../../src/fragment/store.js";
-import { afterBytes, type Bytes, compareBytes, copyBytes } from "../../src/kernel/bytes.js";
+import {
+  decodeSurveyRequest,
+  isSurveyRequest,
+  maxSurveyKeys,
+  type Survey,
+  type SurveyRequest,
+} from "../../src/api/protocol/survey.js";
+import { limits } from "../../src/base/config/limits.js";
+import { afterBytes, type Bytes, compareBytes, copyBytes } from "../../src/base/kernel/bytes.js";
 import {
   type Effects,
   none,
@@ -15,21 +18,18 @@ import {
   type Request,
   type StoreSpan,
   type Ticket,
-} from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import { differsFrom, mixed, thinned } from "../../src/load/key-shares.js";
-import { type KeyLoad, minSamples, type RatedKeys } from "../../src/load/keys.js";
-import type { FragmentId } from "../../src/names/subjects.js";
-import {
-  decodeSurveyRequest,
-  isSurveyRequest,
-  maxSurveyKeys,
-  type Survey,
-  type SurveyRequest,
-} from "../../src/protocol/survey.js";
-import type { PositionRange } from "../../src/table/table.js";
+} from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import { documentStart, positionOfRowKey, rowRange } from "../../src/data/fragment/layout.js";
+import { isLockEntry } from "../../src/data/fragment/lock-entry.js";
+import { rangeAround } from "../../src/data/fragment/range.js";
+import { type Store, salvage, spanOf } from "../../src/data/fragment/store.js";
+import type { PositionRange } from "../../src/data/table/table.js";
+import { differsFrom, mixed, thinned } from "../../src/prediction/load/key-shares.js";
+import { type KeyLoad, minSamples, type RatedKeys } from "../../src/prediction/load/keys.js";
 
 const maxJobs = 64;
 /** The keys of an earlier peak describe a future one better if it had this many times the present load. */

@@ -1,7 +1,7 @@
 // Follows the keys that are written to fragments of range tables, to find those that grow with time.
 
-import { KeyTrend } from "../../src/load/key-trend.js";
-import type { Op } from "../../src/query/exec.js";
+import type { Op } from "../../src/data/query/exec.js";
+import { KeyTrend } from "../../src/prediction/load/key-trend.js";
 import type { ShardSlot } from "./state.js";
 
 export function noteWrittenKeys(slot: ShardSlot, ops: readonly Op[], nowMs: number): void {

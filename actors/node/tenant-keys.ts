@@ -1,9 +1,9 @@
 // Rejects the operations that a router planned with an outdated tenant key. It has narrowed their ranges by that key,
 // so they would miss rows.
 
-import type { Fault } from "../../src/kernel/fault.js";
-import type { FragmentOps, Op } from "../../src/query/exec.js";
-import { tenantKeyChanged, usesTenantKey } from "../../src/tenant/planned-key.js";
+import { tenantKeyChanged, usesTenantKey } from "../../src/api/tenant/planned-key.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
+import type { FragmentOps, Op } from "../../src/data/query/exec.js";
 import type { NodeState } from "./state.js";
 
 /** Adds the outdated operations to `denied`, which is undefined while it is empty. */

@@ -2,11 +2,11 @@
 // - The operations of one tenant, and hence of one row, stay in order.
 // - A batch for tables without a tenant key is left as it is.
 
-import type { Profile } from "../../src/forecast/profile.js";
-import type { Cell } from "../../src/load/counter.js";
-import { noTenant, type TenantGroup, tenantOfOp } from "../../src/load/tenant-group.js";
-import type { FragmentOps, Op } from "../../src/query/exec.js";
-import type { TableDef } from "../../src/table/table.js";
+import type { FragmentOps, Op } from "../../src/data/query/exec.js";
+import type { TableDef } from "../../src/data/table/table.js";
+import type { Profile } from "../../src/prediction/forecast/profile.js";
+import type { Cell } from "../../src/prediction/load/counter.js";
+import { noTenant, type TenantGroup, tenantOfOp } from "../../src/prediction/load/tenant-group.js";
 import type { Sampling } from "./sampling.js";
 import type { NodeState, TenantParts } from "./state.js";
 

@@ -1,4 +1,4 @@
-// The tuning values of a node, by subsystem. Limits that users can observe are in `src/config/limits.ts`.
+// The tuning values of a node, by subsystem. Limits that users can observe are in `src/base/config/limits.ts`.
 
 export const nodeTuning = {
   diskReads: {

@@ -5,9 +5,9 @@
 // - A busy node waits for a quiet period, but at most one more interval. Its first comparison makes V8 recompile the
 //   write path, which takes all of a small CPU quota for many seconds. A node with background reads waits too.
 
-import type { Effects } from "../../src/kernel/effect.js";
-import { isShortOfCpu, type Pressure } from "../../src/load/pressure.js";
-import type { FragmentId } from "../../src/names/subjects.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import { isShortOfCpu, type Pressure } from "../../src/prediction/load/pressure.js";
 import { digestTimeoutMs } from "../shard/digest.js";
 import type { NodeState, VerifyRate, VerifyRound } from "./state.js";
 import { nodeTuning } from "./tuning.js";

@@ -1,9 +1,9 @@
 // Attributes the work and the disk reads of shards to fragments and client groups.
 
-import { type Effects, none } from "../../src/kernel/effect.js";
-import { addAnyCopy, addDiskReads, addWork } from "../../src/load/counter.js";
-import { isForAnyCopy, kindOf } from "../../src/load/kinds.js";
-import { diskReadWork } from "../../src/load/work.js";
+import { type Effects, none } from "../../src/base/kernel/effect.js";
+import { addAnyCopy, addDiskReads, addWork } from "../../src/prediction/load/counter.js";
+import { isForAnyCopy, kindOf } from "../../src/prediction/load/kinds.js";
+import { diskReadWork } from "../../src/prediction/load/work.js";
 import type { LoadRequest, WorkSink } from "../shard/jobs.js";
 import { costOf } from "./disk-reads.js";
 import type { NodeState } from "./state.js";

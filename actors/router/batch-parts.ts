@@ -1,10 +1,10 @@
 // Groups the operations of one message to a node into parts. The operations of a part have the same fragment, epoch,
 // client group, tenant credential and planned tenant key.
 
-import type { FragmentView } from "../../src/ledger/view.js";
-import type { FragmentOps, Op } from "../../src/query/exec.js";
-import type { TenantKey } from "../../src/table/table.js";
-import { usesTenantKey } from "../../src/tenant/planned-key.js";
+import { usesTenantKey } from "../../src/api/tenant/planned-key.js";
+import type { FragmentView } from "../../src/control/ledger/view.js";
+import type { FragmentOps, Op } from "../../src/data/query/exec.js";
+import type { TenantKey } from "../../src/data/table/table.js";
 import type { Call } from "./call.js";
 
 export interface BatchPart {

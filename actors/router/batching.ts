@@ -1,6 +1,6 @@
 // Batch sizes and delays for messages to nodes. Batches grow with the load, and a single request is never delayed.
 
-import type { DirectAccess } from "../../src/names/subjects.js";
+import type { DirectAccess } from "../../src/base/names/subjects.js";
 import type { Lane } from "./call.js";
 
 export interface LaneLimits {

@@ -1,11 +1,11 @@
 // Handles the operations that set and show the calendar of special days.
 
-import { calendarOf, daysOf } from "../../src/calendar/days.js";
-import { baseClusterVersion, featureVersions } from "../../src/config/versions.js";
-import type { SpecialCalendar } from "../../src/forecast/calendar.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import { baseClusterVersion, featureVersions } from "../../src/base/config/versions.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { calendarOf, daysOf } from "../../src/prediction/calendar/days.js";
+import type { SpecialCalendar } from "../../src/prediction/forecast/calendar.js";
 
 /** `view` is that of the first control partition, which stores the calendar. */
 export function decodeCalendar(

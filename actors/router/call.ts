@@ -1,13 +1,13 @@
 // Types for an operation on one fragment, and for the state of its attempts.
 
-import type { Flow } from "../../src/flow/fair-queue.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import type { Fault } from "../../src/kernel/fault.js";
-import type { FragmentView } from "../../src/ledger/view.js";
-import type { TenantGroup } from "../../src/load/tenant-group.js";
-import type { NodeId } from "../../src/names/subjects.js";
-import type { Op, OpResult } from "../../src/query/exec.js";
+import type { Flow } from "../../src/base/flow/fair-queue.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import type { FragmentView } from "../../src/control/ledger/view.js";
+import type { Op, OpResult } from "../../src/data/query/exec.js";
+import type { TenantGroup } from "../../src/prediction/load/tenant-group.js";
 import type { Located } from "./locations.js";
 
 /**

@@ -1,21 +1,21 @@
 // Handlers for the `foreshard.query._cluster.<op>` operations that a router serves itself, mostly from its view.
 
-import { limits } from "../../src/config/limits.js";
-import { decodeProfile } from "../../src/forecast/profile-form.js";
-import { toHex } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import type { Incident, Loss } from "../../src/ledger/event.js";
-import { incidentsKept, isOpen } from "../../src/ledger/incidents.js";
-import { versionOf } from "../../src/ledger/node-versions.js";
-import type { ClusterView, FragmentView, NodeView } from "../../src/ledger/view.js";
-import { isName } from "../../src/names/subjects.js";
-import type { BodyOf, OperationsAt } from "../../src/protocol/operations.js";
-import { linesThatFit, replyBytesOf, tablesPage } from "../../src/protocol/reply-page.js";
-import { pathText } from "../../src/query/path.js";
-import { ownedKeys } from "../../src/quota/quota.js";
-import { keyOfPosition } from "../../src/table/key.js";
-import type { IndexDef, KeyValue, RowKey, TableDef } from "../../src/table/table.js";
+import type { BodyOf, OperationsAt } from "../../src/api/protocol/operations.js";
+import { linesThatFit, replyBytesOf, tablesPage } from "../../src/api/protocol/reply-page.js";
+import { limits } from "../../src/base/config/limits.js";
+import { toHex } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { isName } from "../../src/base/names/subjects.js";
+import type { Incident, Loss } from "../../src/control/ledger/event.js";
+import { incidentsKept, isOpen } from "../../src/control/ledger/incidents.js";
+import { versionOf } from "../../src/control/ledger/node-versions.js";
+import type { ClusterView, FragmentView, NodeView } from "../../src/control/ledger/view.js";
+import { ownedKeys } from "../../src/control/quota/quota.js";
+import { pathText } from "../../src/data/query/path.js";
+import { keyOfPosition } from "../../src/data/table/key.js";
+import type { IndexDef, KeyValue, RowKey, TableDef } from "../../src/data/table/table.js";
+import { decodeProfile } from "../../src/prediction/forecast/profile-form.js";
 import { calendarReply, decodeCalendar } from "./calendar.js";
 import { unknownTable } from "./errors.js";
 import { announceEvent, showOutlook } from "./expect.js";

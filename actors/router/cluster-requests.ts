@@ -1,13 +1,6 @@
 // Validates requests to `foreshard.query._cluster.<op>` and dispatches them to the component that executes them.
 // The router in a client library has only a partial view, so it forwards all of them to a router of the cluster.
 
-import { limits } from "../../src/config/limits.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { AskOutcome, Effects, Ticket } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { type Fields, isFields } from "../../src/kernel/fields.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import { isName, subjects } from "../../src/names/subjects.js";
 import {
   type BodyOf,
   decodeBody,
@@ -16,8 +9,15 @@ import {
   type OperationName,
   operationNames,
   operations,
-} from "../../src/protocol/operations.js";
-import type { SupervisorRequest } from "../../src/protocol/supervisor.js";
+} from "../../src/api/protocol/operations.js";
+import type { SupervisorRequest } from "../../src/api/protocol/supervisor.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { AskOutcome, Effects, Ticket } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { type Fields, isFields } from "../../src/base/kernel/fields.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { isName, subjects } from "../../src/base/names/subjects.js";
 import { type ClusterServices, clusterOps } from "./cluster-ops.js";
 import { unknownOperation } from "./errors.js";
 import { forecastQuery } from "./forecasts.js";

@@ -1,8 +1,8 @@
 // The configuration of a router.
 
-import type { Timing } from "../../src/config/limits.js";
-import type { ClientGroups } from "../../src/load/group.js";
-import type { HostSettings } from "../../src/options/derived.js";
+import type { HostSettings } from "../../src/api/options/derived.js";
+import type { Timing } from "../../src/base/config/limits.js";
+import type { ClientGroups } from "../../src/prediction/load/group.js";
 
 export interface RouterConfig extends HostSettings {
   /** Unique among routers and clients: request ids begin with it. */

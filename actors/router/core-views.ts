@@ -1,10 +1,10 @@
 // Maintains the views of a router inside the cluster by following all ledgers. A view is used only once it has caught
 // up, so that a router that has just started does not report existing tables as unknown.
 
-import type { Effect } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import { createTail, type Tail } from "../../src/ledger/tail.js";
+import type { Effect } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { createTail, type Tail } from "../../src/control/ledger/tail.js";
 import type { ViewSource } from "./locations.js";
 
 interface Followed {

@@ -1,15 +1,15 @@
 // Validates a client's `createTable` request and converts it to a request for the leader.
 
-import { limits } from "../../src/config/limits.js";
-import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
-import { decodeBound, splitRange } from "../../src/table/key.js";
-import { splitsPartitions } from "../../src/table/split-key.js";
-import type { KeySchema, KeyType, Partitioning, RowKey, TableDef } from "../../src/table/table.js";
-import { tenantKeyProblem } from "../../src/table/tenant.js";
-import { decodeSchema } from "../../src/validation/table-schema.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import { limits } from "../../src/base/config/limits.js";
+import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import { decodeBound, splitRange } from "../../src/data/table/key.js";
+import { splitsPartitions } from "../../src/data/table/split-key.js";
+import type { KeySchema, KeyType, Partitioning, RowKey, TableDef } from "../../src/data/table/table.js";
+import { tenantKeyProblem } from "../../src/data/table/tenant.js";
+import { decodeSchema } from "../../src/data/validation/table-schema.js";
 
 export type CreateTable = Extract<AdminRequest, { kind: "createTable" }>;
 

@@ -4,21 +4,21 @@
 // - An operation that cannot be sent or decoded fails alone: its message is split until it has one to itself.
 // - Retries are bounded by the deadline alone. An operation that a node pushes back waits in its send window.
 
-import { protocolVersion } from "../../src/config/versions.js";
-import { sameRange } from "../../src/fragment/range.js";
-import { isReplyFull } from "../../src/fragment/returned-documents.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
-import type { FragmentView } from "../../src/ledger/view.js";
-import { tenantOfOp } from "../../src/load/tenant-group.js";
-import { retryWindowMs } from "../../src/load/unserved.js";
-import { decodeExecReply } from "../../src/protocol/exec-codec.js";
-import type { ExecReply, OpResult } from "../../src/query/exec.js";
-import { requirementOf } from "../../src/query/required-version.js";
+import { decodeExecReply } from "../../src/api/protocol/exec-codec.js";
+import { protocolVersion } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { AskOutcome, Effect, Effects, Ticket } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
+import type { FragmentView } from "../../src/control/ledger/view.js";
+import { sameRange } from "../../src/data/fragment/range.js";
+import { isReplyFull } from "../../src/data/fragment/returned-documents.js";
+import type { ExecReply, OpResult } from "../../src/data/query/exec.js";
+import { requirementOf } from "../../src/data/query/required-version.js";
+import { tenantOfOp } from "../../src/prediction/load/tenant-group.js";
+import { retryWindowMs } from "../../src/prediction/load/unserved.js";
 import { limitsOf } from "./batching.js";
 import { Call, type Operation, type Outcome } from "./call.js";
 import type { RouterConfig } from "./config.js";

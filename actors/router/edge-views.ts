@@ -2,13 +2,13 @@
 // - One fetch runs at a time, and fetches are at least `pauseMs` apart.
 // - A view is replaced only by a complete, newer one, unless the router finds that the cluster no longer continues it.
 
-import type { AskOutcome, Effects, Ticket } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { subjects } from "../../src/names/subjects.js";
-import { decodeLocations, isSameView, type LocationPage, viewOfPages } from "../../src/protocol/location-codec.js";
+import { decodeLocations, isSameView, type LocationPage, viewOfPages } from "../../src/api/protocol/location-codec.js";
+import type { AskOutcome, Effects, Ticket } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import { faultIn } from "./faults.js";
 import { pointIn, type ViewSource } from "./locations.js";
 

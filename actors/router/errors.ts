@@ -1,6 +1,6 @@
 // Errors shared by several parts of the router.
 
-import { type Fault, fault } from "../../src/kernel/fault.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
 
 export function unknownTable(name: string): Fault {
   const shown = name.length > 80 ? `${name.slice(0, 80)}…` : name;

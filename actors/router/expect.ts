@@ -2,16 +2,16 @@
 // - An event that the first leader would reject is rejected in a dry run too.
 // - An event that does not fit is stored nonetheless, because the planner can still reduce the overload.
 
-import { decodeEvent } from "../../src/forecast/event-form.js";
-import { everyGroup, nextWindow, type Profile, tenantOfProfile } from "../../src/forecast/profile.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import { quoted } from "../../src/kernel/quoted.js";
-import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
-import { isTenantGroup, tenantGroup } from "../../src/load/tenant-group.js";
-import type { Done } from "../../src/protocol/admin.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
+import type { Done } from "../../src/api/protocol/admin.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { quoted } from "../../src/base/kernel/quoted.js";
+import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
+import { decodeEvent } from "../../src/prediction/forecast/event-form.js";
+import { everyGroup, nextWindow, type Profile, tenantOfProfile } from "../../src/prediction/forecast/profile.js";
+import { isTenantGroup, tenantGroup } from "../../src/prediction/load/tenant-group.js";
 import { expectedLoad, type Previews } from "./expected-load.js";
 import type { Leaders } from "./leaders.js";
 import type { PendingRequest } from "./request-tracker.js";

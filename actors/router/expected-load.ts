@@ -1,8 +1,8 @@
 // Combines the leaders' previews of an announced load into one answer for the client.
 
-import { isMultiplier, type Profile, type ProfileWindow, rateOf } from "../../src/forecast/profile.js";
-import type { QuotaLine } from "../../src/protocol/admin.js";
-import type { PreviewReply } from "../../src/protocol/preview.js";
+import type { QuotaLine } from "../../src/api/protocol/admin.js";
+import type { PreviewReply } from "../../src/api/protocol/preview.js";
+import { isMultiplier, type Profile, type ProfileWindow, rateOf } from "../../src/prediction/forecast/profile.js";
 import { type QuotaConflict, quotaConflicts } from "./quota-conflicts.js";
 
 /** A step that the planner expects to take before an announced load. */

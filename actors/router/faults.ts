@@ -1,6 +1,6 @@
 // Decodes error replies: `{fault: {code, message, detail}}`.
 
-import { type Detail, type Fault, fault, isFaultCode } from "../../src/kernel/fault.js";
+import { type Detail, type Fault, fault, isFaultCode } from "../../src/base/kernel/fault.js";
 
 /** Returns the fault in a reply body, if any. An unknown code becomes INTERNAL. */
 export function faultIn(body: unknown): Fault | undefined {

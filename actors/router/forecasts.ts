@@ -1,8 +1,8 @@
 // Converts a client's forecast request to a query for a forecaster, resolving the table name to fragments.
 
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import type { ForecastQuery } from "../../src/protocol/forecast.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
+import type { ForecastQuery } from "../../src/api/protocol/forecast.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { unknownTable } from "./errors.js";
 import type { Locations } from "./locations.js";
 

@@ -1,10 +1,10 @@
 // Collects the most frequently requested keys from all nodes, for one table or all.
 
-import type { Effects } from "../../src/kernel/effect.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import type { HotKeys } from "../../src/protocol/peer.js";
-import { linesThatFit } from "../../src/protocol/reply-page.js";
-import { keyOfPosition } from "../../src/table/key.js";
+import type { HotKeys } from "../../src/api/protocol/peer.js";
+import { linesThatFit } from "../../src/api/protocol/reply-page.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { keyOfPosition } from "../../src/data/table/key.js";
 import { unknownTable } from "./errors.js";
 import type { Locations } from "./locations.js";
 import type { NodeSurvey } from "./node-survey.js";

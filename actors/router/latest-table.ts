@@ -1,7 +1,7 @@
 // Refreshes a table's definition for a request whose result the router derives from it.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
 import { tableGone } from "./errors.js";
 import type { Located } from "./locations.js";
 import type { PendingRequest } from "./request-tracker.js";

@@ -1,20 +1,20 @@
 // Sends requests to the leaders of control partitions, and retries them until the deadline.
 // If an earlier attempt may have succeeded, a rejection that confirms this counts as success.
 
-import { baseClusterVersion, featureVersions } from "../../src/config/versions.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { AskOutcome, Effects, Ticket } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { type Fault, fault, retryOf } from "../../src/kernel/fault.js";
-import type { Fields } from "../../src/kernel/fields.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import { partitionOfMove } from "../../src/ledger/move.js";
-import { subjects } from "../../src/names/subjects.js";
-import type { Done } from "../../src/protocol/admin.js";
-import { type AdminRequest, decodeAdminAnswer } from "../../src/protocol/admin-codec.js";
-import type { LeadersOperation } from "../../src/protocol/operation.js";
-import { type OperationsAt, operations } from "../../src/protocol/operations.js";
+import type { Done } from "../../src/api/protocol/admin.js";
+import { type AdminRequest, decodeAdminAnswer } from "../../src/api/protocol/admin-codec.js";
+import type { LeadersOperation } from "../../src/api/protocol/operation.js";
+import { type OperationsAt, operations } from "../../src/api/protocol/operations.js";
+import { baseClusterVersion, featureVersions } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { AskOutcome, Effects, Ticket } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { type Fault, fault, retryOf } from "../../src/base/kernel/fault.js";
+import type { Fields } from "../../src/base/kernel/fields.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { partitionOfMove } from "../../src/control/ledger/move.js";
 import type { RouterConfig } from "./config.js";
 import { unknownTable } from "./errors.js";
 import { faultIn } from "./faults.js";

@@ -2,8 +2,10 @@
 // - While any control partition awaits recovery, requests fail. Transactions and credentials span partitions.
 // - After its start, a router holds requests until each leader has compared its ledger with the nodes' disks.
 
-import { baseClusterVersion, featureVersions } from "../../src/config/versions.js";
-import type { Context } from "../../src/kernel/context.js";
+import { decodeAdminAnswer } from "../../src/api/protocol/admin-codec.js";
+import { isAt, operationNames } from "../../src/api/protocol/operations.js";
+import { baseClusterVersion, featureVersions } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
 import {
   type AskOutcome,
   type Effect,
@@ -11,13 +13,11 @@ import {
   none,
   type Request,
   type Ticket,
-} from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import { lossOf } from "../../src/ledger/standing.js";
-import { subjects } from "../../src/names/subjects.js";
-import { decodeAdminAnswer } from "../../src/protocol/admin-codec.js";
-import { isAt, operationNames } from "../../src/protocol/operations.js";
+} from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { lossOf } from "../../src/control/ledger/standing.js";
 import type { RouterConfig } from "./config.js";
 import type { ViewSource } from "./locations.js";
 import { timeoutOf } from "./query-subject.js";

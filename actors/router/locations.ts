@@ -1,15 +1,15 @@
 // Looks up tables and fragments in the cached views, one per control partition. A lookup never waits: if the result is
 // stale, the node rejects the operation and the router retries.
 
-import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import type { Random } from "../../src/kernel/random.js";
-import { type LedgerPoint, pointOf, tableIdentity } from "../../src/ledger/history.js";
-import { FragmentIndex, fragmentsIn, tableNamed } from "../../src/ledger/lookup.js";
-import type { AbsorbedFragment } from "../../src/ledger/reshape.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import { isName, type NodeId, partitionOfTable } from "../../src/names/subjects.js";
-import type { Position, TableDef } from "../../src/table/table.js";
+import type { Effects, WorldMessage } from "../../src/base/kernel/effect.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import { isName, type NodeId, partitionOfTable } from "../../src/base/names/subjects.js";
+import { type LedgerPoint, pointOf, tableIdentity } from "../../src/control/ledger/history.js";
+import { FragmentIndex, fragmentsIn, tableNamed } from "../../src/control/ledger/lookup.js";
+import type { AbsorbedFragment } from "../../src/control/ledger/reshape.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
+import type { Position, TableDef } from "../../src/data/table/table.js";
 
 /** Provides views: from the ledger inside the cluster, and from a router in a client. */
 export interface ViewSource {

@@ -1,12 +1,12 @@
 // Lists the row locks on all nodes, with their age and the transactions that wait for them.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import type { HeldRow } from "../../src/protocol/peer.js";
-import { linesThatFit } from "../../src/protocol/reply-page.js";
-import { startTimeOf, type TransactionId } from "../../src/query/phase.js";
-import { keyOfPosition } from "../../src/table/key.js";
+import type { HeldRow } from "../../src/api/protocol/peer.js";
+import { linesThatFit } from "../../src/api/protocol/reply-page.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { startTimeOf, type TransactionId } from "../../src/data/query/phase.js";
+import { keyOfPosition } from "../../src/data/table/key.js";
 import { unknownTable } from "./errors.js";
 import type { Locations } from "./locations.js";
 import type { NodeSurvey } from "./node-survey.js";

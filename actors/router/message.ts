@@ -1,6 +1,6 @@
 // The messages that a router receives.
 
-import type { Request, WorldMessage } from "../../src/kernel/effect.js";
+import type { Request, WorldMessage } from "../../src/base/kernel/effect.js";
 
 /**
  * `leave` requests a graceful shutdown within `withinMs`. If it is false and `withinMs` is 0, requests fail at once.

@@ -6,17 +6,17 @@
 //   weak reads share them with strong ones, which wait while a primary changes.
 // - After a reply, the next message is sent at the end of the iteration, so that the callers just answered can join it.
 
-import { clockJumpMs } from "../../src/kernel/cluster-clock.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { AskOutcome, Effect, Effects, OnBehalf, Ticket } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import type { Fault } from "../../src/kernel/fault.js";
-import { IdMap } from "../../src/kernel/id-map.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import { backupGroup } from "../../src/load/group.js";
-import { type DirectAccess, type NodeId, subjects } from "../../src/names/subjects.js";
-import { encodeExec } from "../../src/protocol/exec-codec.js";
-import type { FragmentOps } from "../../src/query/exec.js";
+import { encodeExec } from "../../src/api/protocol/exec-codec.js";
+import { clockJumpMs } from "../../src/base/kernel/cluster-clock.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { AskOutcome, Effect, Effects, OnBehalf, Ticket } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
+import { IdMap } from "../../src/base/kernel/id-map.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { type DirectAccess, type NodeId, subjects } from "../../src/base/names/subjects.js";
+import type { FragmentOps } from "../../src/data/query/exec.js";
+import { backupGroup } from "../../src/prediction/load/group.js";
 import { BatchParts, sentPart } from "./batch-parts.js";
 import { adaptTimeout, batchDelayMs, limitsOf, type Traffic } from "./batching.js";
 import type { Call, Lane, Operation } from "./call.js";

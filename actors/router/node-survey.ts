@@ -1,11 +1,11 @@
 // Sends a request to every live node and collects the replies until a timeout. Nodes that do not reply are reported.
 
-import { type AskOutcome, type Effect, type Effects, none, type Ticket } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import { type NodeId, subjects } from "../../src/names/subjects.js";
-import { decodePeerAnswer, type PeerAnswer, type PeerRequest } from "../../src/protocol/peer.js";
+import { decodePeerAnswer, type PeerAnswer, type PeerRequest } from "../../src/api/protocol/peer.js";
+import { type AskOutcome, type Effect, type Effects, none, type Ticket } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { type NodeId, subjects } from "../../src/base/names/subjects.js";
 import type { Locations } from "./locations.js";
 import type { PendingRequest, RequestTracker } from "./request-tracker.js";
 

@@ -1,7 +1,7 @@
 // Pauses new transactions on all nodes and reports whether all locks have been released, for a consistent snapshot.
 
-import type { Effects } from "../../src/kernel/effect.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
 import type { NodeSurvey } from "./node-survey.js";
 import type { PendingRequest } from "./request-tracker.js";
 import type { Services } from "./services.js";

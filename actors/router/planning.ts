@@ -1,12 +1,12 @@
 // Exports and imports the planner's settings in their stored form, for backups.
 
-import { scheduleError } from "../../src/forecast/profile.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import { profileSchema } from "../../src/ledger/event.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
-import { linesThatFit } from "../../src/protocol/reply-page.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import { linesThatFit } from "../../src/api/protocol/reply-page.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { profileSchema } from "../../src/control/ledger/event.js";
+import { scheduleError } from "../../src/prediction/forecast/profile.js";
 import type { Leaders } from "./leaders.js";
 import type { PendingRequest } from "./request-tracker.js";
 import type { Services } from "./services.js";

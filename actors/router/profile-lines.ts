@@ -1,7 +1,7 @@
 // Describes load profiles for clients, including their next occurrence.
 
-import { nextWindow, type Profile } from "../../src/forecast/profile.js";
-import type { ClusterView } from "../../src/ledger/view.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { nextWindow, type Profile } from "../../src/prediction/forecast/profile.js";
 
 /** A declared load profile. */
 export interface ProfileLine {

@@ -1,12 +1,12 @@
 // Adds up the query statistics of all nodes.
 
-import { createIndexCommand, indexNameOf, type SuggestedIndex } from "../../src/indexes/explain.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import { LatencyHistogram } from "../../src/load/latency-histogram.js";
-import { tenantName } from "../../src/load/tenant-group.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
-import { maxReportedShapes, type ShapeReport } from "../../src/protocol/peer.js";
-import { linesThatFit } from "../../src/protocol/reply-page.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import { maxReportedShapes, type ShapeReport } from "../../src/api/protocol/peer.js";
+import { linesThatFit } from "../../src/api/protocol/reply-page.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { createIndexCommand, indexNameOf, type SuggestedIndex } from "../../src/data/indexes/explain.js";
+import { LatencyHistogram } from "../../src/prediction/load/latency-histogram.js";
+import { tenantName } from "../../src/prediction/load/tenant-group.js";
 import { unknownTable } from "./errors.js";
 import type { NodeSurvey } from "./node-survey.js";
 import type { PendingRequest } from "./request-tracker.js";

@@ -1,9 +1,9 @@
 // Reads the table, operation and timeout of a request without decoding it.
 
-import { limits } from "../../src/config/limits.js";
-import { isName } from "../../src/names/subjects.js";
-import { isDataOperation } from "../../src/protocol/data-operations.js";
-import { parseScope, type TransactionScope, transactOp } from "../../src/protocol/transaction-scope.js";
+import { isDataOperation } from "../../src/api/protocol/data-operations.js";
+import { parseScope, type TransactionScope, transactOp } from "../../src/api/protocol/transaction-scope.js";
+import { limits } from "../../src/base/config/limits.js";
+import { isName } from "../../src/base/names/subjects.js";
 
 export const clusterTable = "_cluster";
 

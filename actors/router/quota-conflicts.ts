@@ -1,10 +1,16 @@
 // Finds the quotas that would reject a part of an announced load.
 
-import { everyGroup, isMultiplier, type Profile, rateOf, tenantOfProfile } from "../../src/forecast/profile.js";
-import { isWrite, loadKinds } from "../../src/load/kinds.js";
-import { everyTenant, isTenantGroup } from "../../src/load/tenant-group.js";
-import type { QuotaLine } from "../../src/protocol/admin.js";
-import { ownedKeys } from "../../src/quota/quota.js";
+import type { QuotaLine } from "../../src/api/protocol/admin.js";
+import { ownedKeys } from "../../src/control/quota/quota.js";
+import {
+  everyGroup,
+  isMultiplier,
+  type Profile,
+  rateOf,
+  tenantOfProfile,
+} from "../../src/prediction/forecast/profile.js";
+import { isWrite, loadKinds } from "../../src/prediction/load/kinds.js";
+import { everyTenant, isTenantGroup } from "../../src/prediction/load/tenant-group.js";
 
 /** A quota that an announced load would exceed. */
 export interface QuotaConflict {

@@ -2,21 +2,21 @@
 // - Handlers receive only validated requests.
 // - If the views are not loaded or the table is unknown, a request waits briefly, since the table may be new.
 
-import { limits } from "../../src/config/limits.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, Request } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { fieldsOf } from "../../src/kernel/fields.js";
-import { type ClientGroups, groupOf } from "../../src/load/group.js";
-import { subjects } from "../../src/names/subjects.js";
-import { isTenantUser } from "../../src/names/users.js";
-import { dataOperationNames, isDataOperation } from "../../src/protocol/data-operations.js";
-import { scopeFault, transactOp } from "../../src/protocol/transaction-scope.js";
-import { decodeQuery } from "../../src/query/decode.js";
-import { tablesIn } from "../../src/query/decode-transaction.js";
-import { decodeDeleteRange } from "../../src/query/delete-range.js";
-import type { Query } from "../../src/query/query.js";
-import { decodeUpdateRange } from "../../src/query/update-range.js";
+import { dataOperationNames, isDataOperation } from "../../src/api/protocol/data-operations.js";
+import { scopeFault, transactOp } from "../../src/api/protocol/transaction-scope.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effect, Effects, Request } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { isTenantUser } from "../../src/base/names/users.js";
+import { decodeQuery } from "../../src/data/query/decode.js";
+import { tablesIn } from "../../src/data/query/decode-transaction.js";
+import { decodeDeleteRange } from "../../src/data/query/delete-range.js";
+import type { Query } from "../../src/data/query/query.js";
+import { decodeUpdateRange } from "../../src/data/query/update-range.js";
+import { type ClientGroups, groupOf } from "../../src/prediction/load/group.js";
 import { type ClusterRequests, needsView } from "./cluster-requests.js";
 import { unknownOperation, unknownTable } from "./errors.js";
 import type { Leaders } from "./leaders.js";

@@ -4,15 +4,15 @@
 //   queue. Any other request is rejected with OVERLOADED.
 // - A write that may have been applied fails with UNKNOWN_OUTCOME, never with a timeout or a rejection.
 
-import { limits } from "../../src/config/limits.js";
-import { RateLimiter } from "../../src/flow/rate-limiter.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, ReplyTo } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
-import { IdMap } from "../../src/kernel/id-map.js";
-import { isTenantUser } from "../../src/names/users.js";
-import { isTenantKeyChanged } from "../../src/tenant/planned-key.js";
+import { isTenantKeyChanged } from "../../src/api/tenant/planned-key.js";
+import { limits } from "../../src/base/config/limits.js";
+import { RateLimiter } from "../../src/base/flow/rate-limiter.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effect, Effects, ReplyTo } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { type Fault, fault, ok, type Result } from "../../src/base/kernel/fault.js";
+import { IdMap } from "../../src/base/kernel/id-map.js";
+import { isTenantUser } from "../../src/base/names/users.js";
 import type { Call } from "./call.js";
 import type { Dispatcher } from "./dispatcher.js";
 import { tableGone } from "./errors.js";

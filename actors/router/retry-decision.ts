@@ -1,7 +1,7 @@
 // Decides how a router reacts to each error from a node.
 
-import type { Fault, FaultCode } from "../../src/kernel/fault.js";
-import { retryOf } from "../../src/kernel/fault.js";
+import type { Fault, FaultCode } from "../../src/base/kernel/fault.js";
+import { retryOf } from "../../src/base/kernel/fault.js";
 import type { Failure } from "./call.js";
 
 export type RetryDecision =

@@ -1,10 +1,10 @@
 // Reports revocations of tenant credentials, from a view that includes all that were completed before the request.
 
-import { supports } from "../../src/config/versions.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import { revocationKey, revokedAtMs } from "../../src/ledger/revocations.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { revocationKey, revokedAtMs } from "../../src/control/ledger/revocations.js";
 import type { PendingRequest } from "./request-tracker.js";
 import type { Services } from "./services.js";
 

@@ -1,13 +1,13 @@
 // Decodes stored rows and changes into the form that clients receive.
 
-import { expiryOf, withoutExpiry } from "../../src/fragment/expiry.js";
-import { toHex } from "../../src/kernel/bytes.js";
-import { decodeDocument } from "../../src/query/document.js";
-import type { Change } from "../../src/query/exec.js";
-import { type Projection, project } from "../../src/query/projection.js";
-import type { Document } from "../../src/query/query.js";
-import { clientKey, keyOfPosition } from "../../src/table/key.js";
-import type { KeyValue, Position, RowKey, TableDef } from "../../src/table/table.js";
+import { toHex } from "../../src/base/kernel/bytes.js";
+import { expiryOf, withoutExpiry } from "../../src/data/fragment/expiry.js";
+import { decodeDocument } from "../../src/data/query/document.js";
+import type { Change } from "../../src/data/query/exec.js";
+import { type Projection, project } from "../../src/data/query/projection.js";
+import type { Document } from "../../src/data/query/query.js";
+import { clientKey, keyOfPosition } from "../../src/data/table/key.js";
+import type { KeyValue, Position, RowKey, TableDef } from "../../src/data/table/table.js";
 
 /** `key` is a bare value where the table has no sort key, else `[partition, sort]`. */
 export interface Row {

@@ -1,7 +1,7 @@
 // Finds scans and aggregates that were sent to a node that has since failed. One attempt may take most of the request's
 // deadline, so its timeout would come long after the failover.
 
-import { type Effects, none, type Ticket } from "../../src/kernel/effect.js";
+import { type Effects, none, type Ticket } from "../../src/base/kernel/effect.js";
 import type { Call } from "./call.js";
 import type { RouterConfig } from "./config.js";
 import type { ViewSource } from "./locations.js";

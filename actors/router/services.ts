@@ -1,13 +1,13 @@
 // The components shared by a router's query handlers, and functions for sending a request's operations.
 
-import type { Context } from "../../src/kernel/context.js";
-import { type Effects, none } from "../../src/kernel/effect.js";
-import type { Fault } from "../../src/kernel/fault.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import type { FragmentView } from "../../src/ledger/view.js";
-import { unnamedGroup } from "../../src/load/group.js";
-import type { Op } from "../../src/query/exec.js";
-import type { Query, ReadLevel } from "../../src/query/query.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effects, none } from "../../src/base/kernel/effect.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import type { FragmentView } from "../../src/control/ledger/view.js";
+import type { Op } from "../../src/data/query/exec.js";
+import type { Query, ReadLevel } from "../../src/data/query/query.js";
+import { unnamedGroup } from "../../src/prediction/load/group.js";
 import type { Call, Lane, Operation, Outcome } from "./call.js";
 import type { RouterConfig } from "./config.js";
 import type { Dispatcher } from "./dispatcher.js";

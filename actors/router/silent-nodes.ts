@@ -1,10 +1,10 @@
 // Chooses the replica for a weak read, avoiding nodes that have stopped replying. The ledger marks such a node as down
 // too, but not while JetStream elects a leader.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { AskOutcome } from "../../src/kernel/effect.js";
-import type { FragmentView } from "../../src/ledger/view.js";
-import type { NodeId } from "../../src/names/subjects.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { AskOutcome } from "../../src/base/kernel/effect.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import type { FragmentView } from "../../src/control/ledger/view.js";
 import type { Located, Locations } from "./locations.js";
 
 /** Longer than an election. Any reply ends it sooner. */

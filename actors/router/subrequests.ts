@@ -1,9 +1,9 @@
 // Requests that a router sends to itself, so that one operation can be composed of others. They are tracked and limited
 // like the caller's own requests, but their replies go to a callback.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, ReplyTo } from "../../src/kernel/effect.js";
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effect, Effects, ReplyTo } from "../../src/base/kernel/effect.js";
+import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
 import type { PendingRequest } from "./request-tracker.js";
 
 export interface Subrequest {

@@ -2,19 +2,19 @@
 // in this router's view. `createTable` also waits until the fragments serve requests, and `alterTable` until the nodes
 // use a new TTL, tenant key or schema.
 
-import type { Context } from "../../src/kernel/context.js";
-import { type Effect, type Effects, none } from "../../src/kernel/effect.js";
-import { type Fault, fault, ok } from "../../src/kernel/fault.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import { schemaFault } from "../../src/ledger/capacity.js";
-import { tableNamed } from "../../src/ledger/lookup.js";
-import { unsupportedByCluster } from "../../src/ledger/node-versions.js";
-import { isOverridden } from "../../src/ledger/table-settings.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { isName } from "../../src/names/subjects.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
-import { decodeSchema } from "../../src/validation/table-schema.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effect, type Effects, none } from "../../src/base/kernel/effect.js";
+import { type Fault, fault, ok } from "../../src/base/kernel/fault.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import { isName } from "../../src/base/names/subjects.js";
+import { schemaFault } from "../../src/control/ledger/capacity.js";
+import { tableNamed } from "../../src/control/ledger/lookup.js";
+import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
+import { isOverridden } from "../../src/control/ledger/table-settings.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { decodeSchema } from "../../src/data/validation/table-schema.js";
 import type { RouterConfig } from "./config.js";
 import { createTableRequest, differenceFrom } from "./create-table.js";
 import { unknownTable } from "./errors.js";

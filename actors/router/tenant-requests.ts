@@ -1,20 +1,11 @@
-// Prepares the requests of tenant credentials. The nodes enforce which rows they reach (`src/tenant/access.ts`), so the
+// Prepares the requests of tenant credentials. The nodes enforce which rows they reach (`src/api/tenant/access.ts`), so the
 // router only rejects what never gets to a node, and keeps tenants apart in what it adds itself.
 // - Only operations on rows are allowed, because all others describe the whole cluster.
 // - Each tenant has its own request ids, so it cannot collide with another's, or learn which ones are in use.
 // - An error never names a row of another tenant.
 
-import type { Context } from "../../src/kernel/context.js";
-import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
-import { type Fields, fieldsOf, isFields } from "../../src/kernel/fields.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import { dataOperations, isDataOperation } from "../../src/protocol/data-operations.js";
-import { transactOp } from "../../src/protocol/transaction-scope.js";
-import { tablesIn } from "../../src/query/decode-transaction.js";
-import { isRequestId } from "../../src/query/request.js";
-import { decodeKeyValue } from "../../src/table/key.js";
-import type { TableDef } from "../../src/table/table.js";
-import { tenantOfKey } from "../../src/table/tenant.js";
+import { dataOperations, isDataOperation } from "../../src/api/protocol/data-operations.js";
+import { transactOp } from "../../src/api/protocol/transaction-scope.js";
 import {
   explainDenied,
   malformedCredential,
@@ -23,9 +14,18 @@ import {
   tableFault,
   uncoveredFault,
   validityFault,
-} from "../../src/tenant/access.js";
-import { credentialOf, type TenantCredential } from "../../src/tenant/credential.js";
-import { redacted } from "../../src/tenant/redact.js";
+} from "../../src/api/tenant/access.js";
+import { credentialOf, type TenantCredential } from "../../src/api/tenant/credential.js";
+import { redacted } from "../../src/api/tenant/redact.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Fault, fault, ok, type Result } from "../../src/base/kernel/fault.js";
+import { type Fields, fieldsOf, isFields } from "../../src/base/kernel/fields.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import { tablesIn } from "../../src/data/query/decode-transaction.js";
+import { isRequestId } from "../../src/data/query/request.js";
+import { decodeKeyValue } from "../../src/data/table/key.js";
+import type { TableDef } from "../../src/data/table/table.js";
+import { tenantOfKey } from "../../src/data/table/tenant.js";
 import { faultIn } from "./faults.js";
 import { clusterTable, type QuerySubject } from "./query-subject.js";
 import type { PendingRequest } from "./request-tracker.js";

@@ -3,12 +3,12 @@
 // A router of the cluster reads the end of the ledger from its stream; a client asks such a router to do so.
 // A NATS server can lag too, so only the leader can confirm that the ledger ends before a record that someone has seen.
 
-import type { Context } from "../../src/kernel/context.js";
-import { type Effect, type Effects, none, type Ticket, type WorldMessage } from "../../src/kernel/effect.js";
-import { fieldsOf } from "../../src/kernel/fields.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import { streams, subjects } from "../../src/names/subjects.js";
-import type { AdminRequest } from "../../src/protocol/admin-codec.js";
+import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effect, type Effects, none, type Ticket, type WorldMessage } from "../../src/base/kernel/effect.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
 import type { RouterConfig } from "./config.js";
 import { pointIn, type ViewSource } from "./locations.js";
 import type { PendingRequest } from "./request-tracker.js";

@@ -1,11 +1,11 @@
 // Serves the pages of a view to client libraries (`edge-views.ts`).
 // A client's view is declared obsolete only after this router has read the ledger to its end, because routers lag.
 
-import type { Effects } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import { relationOf } from "../../src/ledger/history.js";
-import { encodeLocations } from "../../src/protocol/location-codec.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
+import { encodeLocations } from "../../src/api/protocol/location-codec.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { relationOf } from "../../src/control/ledger/history.js";
 import type { PendingRequest } from "./request-tracker.js";
 import type { Services } from "./services.js";
 

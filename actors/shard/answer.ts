@@ -1,9 +1,9 @@
 // Reports a shard's results to its node, and builds the errors with which a shard rejects requests.
 
-import type { Effect, Effects } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import type { OpResult } from "../../src/query/exec.js";
+import type { Effect, Effects } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
+import type { OpResult } from "../../src/data/query/exec.js";
 import type { Done, ReadJob, Slot, WriteJob } from "./jobs.js";
 import type { ShardReport, ShardState } from "./state.js";
 import { shardTuning } from "./tuning.js";

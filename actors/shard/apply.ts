@@ -1,12 +1,12 @@
 // Applies a log record to the rows and the remembered request ids in one commit, then updates status and watchers.
 
-import { decodeRecord, type FragmentRecord } from "../../src/fragment/record.js";
-import { applyRecord, isSparse } from "../../src/fragment/replica.js";
-import { type Effect, type Effects, type LogRecord, none } from "../../src/kernel/effect.js";
-import { invariant } from "../../src/kernel/invariant.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import { applyWork } from "../../src/load/work.js";
-import { streamSeqOf } from "../../src/names/log-segments.js";
+import { type Effect, type Effects, type LogRecord, none } from "../../src/base/kernel/effect.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import { streamSeqOf } from "../../src/base/names/log-segments.js";
+import { decodeRecord, type FragmentRecord } from "../../src/data/fragment/record.js";
+import { applyRecord, isSparse } from "../../src/data/fragment/replica.js";
+import { applyWork } from "../../src/prediction/load/work.js";
 import { trackChanges } from "./change-history.js";
 import { dismissWatchers, serveWatchers } from "./changes.js";
 import { startDigest } from "./digest.js";

@@ -7,16 +7,16 @@
 // - A replica is initialized this way only if it is empty or would have to be copied anyway.
 // - The transfer is throttled like a copy.
 
-import { adjustCopyRate, costBytes, spend, waitMs } from "../../src/fragment/copy-rate.js";
-import { completeCoverage } from "../../src/fragment/index-coverage.js";
-import { sameRange } from "../../src/fragment/range.js";
-import { zeroHash } from "../../src/fragment/record.js";
-import { metadataWrite } from "../../src/fragment/replica.js";
-import { clearsOf } from "../../src/fragment/reshape.js";
-import { emptyBytes, sameBytes } from "../../src/kernel/bytes.js";
-import type { AskOutcome, Effect, Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
-import { type NodeId, subjects } from "../../src/names/subjects.js";
-import type { PeerRequest, WindowSlice } from "../../src/protocol/peer.js";
+import type { PeerRequest, WindowSlice } from "../../src/api/protocol/peer.js";
+import { emptyBytes, sameBytes } from "../../src/base/kernel/bytes.js";
+import type { AskOutcome, Effect, Effects, StoreClear, StoreWrite } from "../../src/base/kernel/effect.js";
+import { type NodeId, subjects } from "../../src/base/names/subjects.js";
+import { adjustCopyRate, costBytes, spend, waitMs } from "../../src/data/fragment/copy-rate.js";
+import { completeCoverage } from "../../src/data/fragment/index-coverage.js";
+import { sameRange } from "../../src/data/fragment/range.js";
+import { zeroHash } from "../../src/data/fragment/record.js";
+import { metadataWrite } from "../../src/data/fragment/replica.js";
+import { clearsOf } from "../../src/data/fragment/reshape.js";
 import { copyFailed } from "./copy-failure.js";
 import type { AttachRun } from "./copy-runs.js";
 import { emptyIndexes } from "./indexes.js";

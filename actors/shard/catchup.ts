@@ -7,10 +7,10 @@
 //   versions of them in the same store.
 // - A replica marked for copying applies no records, including those that it has already requested.
 
-import type { FragmentRecord } from "../../src/fragment/record.js";
-import { classify } from "../../src/fragment/replica.js";
-import type { Effects, LogRecord, ReadOutcome } from "../../src/kernel/effect.js";
-import { SequenceSearch } from "../../src/log/sequence-search.js";
+import type { Effects, LogRecord, ReadOutcome } from "../../src/base/kernel/effect.js";
+import type { FragmentRecord } from "../../src/data/fragment/record.js";
+import { classify } from "../../src/data/fragment/replica.js";
+import { SequenceSearch } from "../../src/replication/log/sequence-search.js";
 import { apply, readRecord } from "./apply.js";
 import { isReady } from "./reshape.js";
 import { isReplayable } from "./stale-deletions.js";

@@ -1,13 +1,13 @@
 // Adds a replica's records to the node's change history, and serves that history to the destinations of copies.
 
-import { supports } from "../../src/config/versions.js";
-import type { FragmentRecord } from "../../src/fragment/record.js";
-import { emptyBytes } from "../../src/kernel/bytes.js";
-import { type Effects, none, type ReplyTo, type StoreSpan, type StoreWrite } from "../../src/kernel/effect.js";
-import type { FragmentId } from "../../src/names/subjects.js";
-import type { PeerAnswer } from "../../src/protocol/peer.js";
-import { readPage } from "../../src/tracking/change-history.js";
-import { encodeSummary, type Link, type LogPoint } from "../../src/tracking/summary.js";
+import type { PeerAnswer } from "../../src/api/protocol/peer.js";
+import { supports } from "../../src/base/config/versions.js";
+import { emptyBytes } from "../../src/base/kernel/bytes.js";
+import { type Effects, none, type ReplyTo, type StoreSpan, type StoreWrite } from "../../src/base/kernel/effect.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import type { FragmentRecord } from "../../src/data/fragment/record.js";
+import { readPage } from "../../src/replication/tracking/change-history.js";
+import { encodeSummary, type Link, type LogPoint } from "../../src/replication/tracking/summary.js";
 import { inBackground, startLoad } from "./loading.js";
 import { historyOf } from "./shared-copies.js";
 import type { ShardState } from "./state.js";

@@ -5,23 +5,23 @@
 // - It passes a merge only after it has read the merged fragment to its end. That fragment's log is served here too.
 // - When a fragment is closed for a merge, watchers at its end are answered at once.
 
-import { limits } from "../../src/config/limits.js";
-import { idleSkip } from "../../src/fragment/idle-runs.js";
-import { JournalBuffer } from "../../src/fragment/journal.js";
-import { decodeRecord, type FragmentRecord, lsnBefore } from "../../src/fragment/record.js";
-import { type ShortHash, shortHash } from "../../src/fragment/short-hash.js";
-import { visibleChanges } from "../../src/fragment/visible-changes.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Effect, type Effects, none, type ReadOutcome, type Ticket } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import { mergeForgotten, otherHistory } from "../../src/ledger/watch-marks.js";
-import { SequenceSearch } from "../../src/log/sequence-search.js";
-import { Budget } from "../../src/query/budget.js";
-import type { Change, Op } from "../../src/query/exec.js";
-import { FieldExtract, fieldsOf } from "../../src/query/extract.js";
-import { matches } from "../../src/query/filter.js";
-import { tenantTest } from "../../src/query/tenant-filter.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effect, type Effects, none, type ReadOutcome, type Ticket } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import { mergeForgotten, otherHistory } from "../../src/control/ledger/watch-marks.js";
+import { idleSkip } from "../../src/data/fragment/idle-runs.js";
+import { JournalBuffer } from "../../src/data/fragment/journal.js";
+import { decodeRecord, type FragmentRecord, lsnBefore } from "../../src/data/fragment/record.js";
+import { type ShortHash, shortHash } from "../../src/data/fragment/short-hash.js";
+import { visibleChanges } from "../../src/data/fragment/visible-changes.js";
+import { Budget } from "../../src/data/query/budget.js";
+import type { Change, Op } from "../../src/data/query/exec.js";
+import { FieldExtract, fieldsOf } from "../../src/data/query/extract.js";
+import { matches } from "../../src/data/query/filter.js";
+import { tenantTest } from "../../src/data/query/tenant-filter.js";
+import { SequenceSearch } from "../../src/replication/log/sequence-search.js";
 import { answer, refuse } from "./answer.js";
 import type { Slot, Watcher } from "./jobs.js";
 import { mayRead } from "./read.js";

@@ -1,10 +1,10 @@
 // State of replica comparisons and log scrubbing.
 
-import type { DigestTree, Search } from "../../src/fragment/digest.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { LogRecord, Ticket } from "../../src/kernel/effect.js";
-import type { NodeId } from "../../src/names/subjects.js";
-import type { Damage, DigestAnswer } from "../../src/protocol/peer.js";
+import type { Damage, DigestAnswer } from "../../src/api/protocol/peer.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { LogRecord, Ticket } from "../../src/base/kernel/effect.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import type { DigestTree, Search } from "../../src/data/fragment/digest.js";
 
 /** Progress of a log scrub, including the record that the next one must follow. */
 export interface ScrubRun {

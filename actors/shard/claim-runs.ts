@@ -1,9 +1,9 @@
 // State of a primary's work on unique indexes that span fragments; see `claims.ts`.
 
-import { covers } from "../../src/fragment/range.js";
-import type { ActorId, Ticket } from "../../src/kernel/effect.js";
-import type { FragmentId } from "../../src/names/subjects.js";
-import type { IndexDef, Position, PositionRange } from "../../src/table/table.js";
+import type { ActorId, Ticket } from "../../src/base/kernel/effect.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import { covers } from "../../src/data/fragment/range.js";
+import type { IndexDef, Position, PositionRange } from "../../src/data/table/table.js";
 
 /** A backfill, which adds existing rows to a unique index in key order. */
 export interface ClaimRun {

@@ -1,18 +1,18 @@
 // Selects the rows for the next step of a backfill or rebuild (`claims.ts`), and stores the progress of a rebuild.
 
-import { limits } from "../../src/config/limits.js";
-import { supports } from "../../src/config/versions.js";
-import { expiryOf } from "../../src/fragment/expiry.js";
-import { documentStart, positionOfRowKey } from "../../src/fragment/layout.js";
-import { metadataWrite } from "../../src/fragment/replica.js";
-import { type ReadPlan, walk } from "../../src/fragment/store.js";
-import { afterBytes, compareBytes } from "../../src/kernel/bytes.js";
-import type { Effect, Effects } from "../../src/kernel/effect.js";
-import { heldKeys, storedKeys } from "../../src/query/claim-keys.js";
-import { isGlobalUnique } from "../../src/query/claims.js";
-import { needsRecheck } from "../../src/query/former-spellings.js";
-import { boundText } from "../../src/table/key.js";
-import type { IndexDef, Position } from "../../src/table/table.js";
+import { limits } from "../../src/base/config/limits.js";
+import { supports } from "../../src/base/config/versions.js";
+import { afterBytes, compareBytes } from "../../src/base/kernel/bytes.js";
+import type { Effect, Effects } from "../../src/base/kernel/effect.js";
+import { expiryOf } from "../../src/data/fragment/expiry.js";
+import { documentStart, positionOfRowKey } from "../../src/data/fragment/layout.js";
+import { metadataWrite } from "../../src/data/fragment/replica.js";
+import { type ReadPlan, walk } from "../../src/data/fragment/store.js";
+import { heldKeys, storedKeys } from "../../src/data/query/claim-keys.js";
+import { isGlobalUnique } from "../../src/data/query/claims.js";
+import { needsRecheck } from "../../src/data/query/former-spellings.js";
+import { boundText } from "../../src/data/table/key.js";
+import type { IndexDef, Position } from "../../src/data/table/table.js";
 import type { ClaimRun } from "./claim-runs.js";
 import { sliceFrom } from "./row-slices.js";
 import { indexesOf } from "./shared-state.js";

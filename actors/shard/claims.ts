@@ -8,20 +8,20 @@
 //   duplicates in its local unique indexes too. A rebuild resumes from the cursor that this replica has stored.
 // - The fragments of a node share a few permits, each valid for one batch of rows.
 
-import { supports } from "../../src/config/versions.js";
-import type { ClaimRule } from "../../src/fragment/claim-rule.js";
-import { expiryOf } from "../../src/fragment/expiry.js";
-import { isCovered } from "../../src/fragment/index-coverage.js";
-import { rowKey } from "../../src/fragment/layout.js";
-import { isSparse } from "../../src/fragment/replica.js";
-import type { ReadPlan } from "../../src/fragment/store.js";
-import type { Indexes } from "../../src/indexes/entries.js";
-import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
-import { type AskOutcome, type Effects, none } from "../../src/kernel/effect.js";
-import { isFields } from "../../src/kernel/fields.js";
-import { subjects } from "../../src/names/subjects.js";
-import { claimChangesOf, isGlobalUnique } from "../../src/query/claims.js";
-import type { IndexDef, Position } from "../../src/table/table.js";
+import { supports } from "../../src/base/config/versions.js";
+import { type Bytes, compareBytes } from "../../src/base/kernel/bytes.js";
+import { type AskOutcome, type Effects, none } from "../../src/base/kernel/effect.js";
+import { isFields } from "../../src/base/kernel/fields.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import type { ClaimRule } from "../../src/data/fragment/claim-rule.js";
+import { expiryOf } from "../../src/data/fragment/expiry.js";
+import { isCovered } from "../../src/data/fragment/index-coverage.js";
+import { rowKey } from "../../src/data/fragment/layout.js";
+import { isSparse } from "../../src/data/fragment/replica.js";
+import type { ReadPlan } from "../../src/data/fragment/store.js";
+import type { Indexes } from "../../src/data/indexes/entries.js";
+import { claimChangesOf, isGlobalUnique } from "../../src/data/query/claims.js";
+import type { IndexDef, Position } from "../../src/data/table/table.js";
 import { type AskedSlice, type ClaimRun, type ClaimTurns, currentRun } from "./claim-runs.js";
 import { claimSlicePlan, maxRows, maxValues, nextSlice, saveRebuild } from "./claim-slices.js";
 import { indexesOf } from "./shared-state.js";

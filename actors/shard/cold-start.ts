@@ -2,11 +2,11 @@
 // - Until they are loaded, the replica is reported as behind, takes no role and applies no record.
 // - It then starts with its latest assignment, which makes it read the end of the log.
 
-import { windowRange } from "../../src/fragment/layout.js";
-import { spanOf } from "../../src/fragment/store.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Effect, type Effects, none } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effect, type Effects, none } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { windowRange } from "../../src/data/fragment/layout.js";
+import { spanOf } from "../../src/data/fragment/store.js";
 import { refuse } from "./answer.js";
 import { behind } from "./follow.js";
 import { forReplication, startLoad } from "./loading.js";

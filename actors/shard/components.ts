@@ -1,16 +1,16 @@
 // The components of a shard's state and their initial values. `lifecycle.ts` defines when each field is reset.
 
-import { limits } from "../../src/config/limits.js";
-import { type CopyBounds, createCopyRate } from "../../src/fragment/copy-rate.js";
-import type { FragmentRecord } from "../../src/fragment/record.js";
-import { Reservations } from "../../src/fragment/reservations.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects, LogRecord, Ticket } from "../../src/kernel/effect.js";
-import type { Fault } from "../../src/kernel/fault.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import type { Verified } from "../../src/protocol/fields.js";
-import type { Position } from "../../src/table/table.js";
+import type { Verified } from "../../src/api/protocol/fields.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects, LogRecord, Ticket } from "../../src/base/kernel/effect.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
+import { type CopyBounds, createCopyRate } from "../../src/data/fragment/copy-rate.js";
+import type { FragmentRecord } from "../../src/data/fragment/record.js";
+import { Reservations } from "../../src/data/fragment/reservations.js";
+import type { Position } from "../../src/data/table/table.js";
 import type { Comparison, DigestRun, Repair, ScrubRun } from "./check-runs.js";
 import type { Claims } from "./claim-runs.js";
 import type { CopySession, Pulls } from "./copy-runs.js";

@@ -1,10 +1,10 @@
 // Appends records without rows, and timestamps a primary's records.
 
-import { supports } from "../../src/config/versions.js";
-import { encodeRecord, type FragmentRecord, noChanges, type RecordKind } from "../../src/fragment/record.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import { recordsSince } from "../../src/kernel/lost-versions.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { recordsSince } from "../../src/base/kernel/lost-versions.js";
+import { encodeRecord, type FragmentRecord, noChanges, type RecordKind } from "../../src/data/fragment/record.js";
 import { checkOutgoing } from "./invariants.js";
 import type { ShardState } from "./state.js";
 import { recordTimeMs } from "./time.js";

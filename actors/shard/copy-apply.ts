@@ -1,16 +1,16 @@
 // Turns a chunk of a copy into one commit of rows, request ids, index entries and the cursor. See also `copy.ts`.
 
-import { matchesPart, readChunk, rowsPart } from "../../src/fragment/chunk.js";
-import { costBytes, spend } from "../../src/fragment/copy-rate.js";
-import { comparedPerCopied } from "../../src/fragment/delta.js";
-import { positionOfRowKey, rowKeyBytes, writeRowKey } from "../../src/fragment/layout.js";
-import { type CopyProgress, metadataWrite } from "../../src/fragment/replica.js";
-import { SealedWrite } from "../../src/fragment/sealed-write.js";
-import type { StoreEntry } from "../../src/fragment/store.js";
-import { resumableCursor } from "../../src/fragment/window-transfer.js";
-import { type Bytes, copyBytes, emptyBytes, joinBytes } from "../../src/kernel/bytes.js";
-import type { Effect, Effects, StoreWrite } from "../../src/kernel/effect.js";
-import type { CopyChunk } from "../../src/protocol/peer.js";
+import type { CopyChunk } from "../../src/api/protocol/peer.js";
+import { type Bytes, copyBytes, emptyBytes, joinBytes } from "../../src/base/kernel/bytes.js";
+import type { Effect, Effects, StoreWrite } from "../../src/base/kernel/effect.js";
+import { matchesPart, readChunk, rowsPart } from "../../src/data/fragment/chunk.js";
+import { costBytes, spend } from "../../src/data/fragment/copy-rate.js";
+import { comparedPerCopied } from "../../src/data/fragment/delta.js";
+import { positionOfRowKey, rowKeyBytes, writeRowKey } from "../../src/data/fragment/layout.js";
+import { type CopyProgress, metadataWrite } from "../../src/data/fragment/replica.js";
+import { SealedWrite } from "../../src/data/fragment/sealed-write.js";
+import type { StoreEntry } from "../../src/data/fragment/store.js";
+import { resumableCursor } from "../../src/data/fragment/window-transfer.js";
 import { replaceRows } from "./copy-delta.js";
 import { deletionsOf, indexChunk } from "./copy-indexes.js";
 import { type Adopted, adopt } from "./copy-range.js";

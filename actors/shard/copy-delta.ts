@@ -3,21 +3,21 @@
 // Invariant: a compared row remains only if the source has matched its fingerprint, so no deleted row survives. Rows
 // beyond the cursor belong to an incomplete replica and are never served.
 
-import { supports } from "../../src/config/versions.js";
-import type { Baseline } from "../../src/fragment/baseline.js";
-import { rangeAfter } from "../../src/fragment/chunk.js";
-import { entriesWithin } from "../../src/fragment/copy-rate.js";
-import { comparedPerCopied, fingerprintsOf, isMatched, maxFingerprints } from "../../src/fragment/delta.js";
-import { positionOfRowKey, rowKey, rowRange } from "../../src/fragment/layout.js";
-import { contains, intersect } from "../../src/fragment/range.js";
-import type { Replica } from "../../src/fragment/replica.js";
-import { isEmptyRange, type StoreEntry, salvage, spanOf } from "../../src/fragment/store.js";
-import { afterBytes, type Bytes, compareBytes, emptyBytes, joinBytes } from "../../src/kernel/bytes.js";
-import type { StoreClear } from "../../src/kernel/effect.js";
-import type { CopyChunk, HeldRows } from "../../src/protocol/peer.js";
-import { maxSteps } from "../../src/query/budget.js";
-import type { Position, PositionRange } from "../../src/table/table.js";
-import { trackingTuning } from "../../src/tracking/tuning.js";
+import type { CopyChunk, HeldRows } from "../../src/api/protocol/peer.js";
+import { supports } from "../../src/base/config/versions.js";
+import { afterBytes, type Bytes, compareBytes, emptyBytes, joinBytes } from "../../src/base/kernel/bytes.js";
+import type { StoreClear } from "../../src/base/kernel/effect.js";
+import type { Baseline } from "../../src/data/fragment/baseline.js";
+import { rangeAfter } from "../../src/data/fragment/chunk.js";
+import { entriesWithin } from "../../src/data/fragment/copy-rate.js";
+import { comparedPerCopied, fingerprintsOf, isMatched, maxFingerprints } from "../../src/data/fragment/delta.js";
+import { positionOfRowKey, rowKey, rowRange } from "../../src/data/fragment/layout.js";
+import { contains, intersect } from "../../src/data/fragment/range.js";
+import type { Replica } from "../../src/data/fragment/replica.js";
+import { isEmptyRange, type StoreEntry, salvage, spanOf } from "../../src/data/fragment/store.js";
+import { maxSteps } from "../../src/data/query/budget.js";
+import type { Position, PositionRange } from "../../src/data/table/table.js";
+import { trackingTuning } from "../../src/replication/tracking/tuning.js";
 import type { Changes, CopyRun, Delta, Stretch } from "./copy-runs.js";
 import { leaveOrphans, rowIndexingSteps } from "./indexes.js";
 import { inBackground, startLoad } from "./loading.js";

@@ -1,6 +1,6 @@
 // Reports why a copy to this replica failed. The leader quotes the reason if the copy stalls.
 
-import { type Effects, none } from "../../src/kernel/effect.js";
+import { type Effects, none } from "../../src/base/kernel/effect.js";
 import type { ShardState } from "./state.js";
 import { publishStatus } from "./status.js";
 import { shardTuning } from "./tuning.js";

@@ -1,18 +1,18 @@
 // Fetches the change history after the first chunk of a copy. The history tells which local rows are out of date, and
 // is stored, so that this replica can be the source of a later catch-up.
 
-import { baselinesWithin } from "../../src/fragment/baseline.js";
-import { spend } from "../../src/fragment/copy-rate.js";
-import { coalesce, withoutRange } from "../../src/fragment/range.js";
-import { uncopiedRange } from "../../src/fragment/replica.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { Effect, StoreWrite } from "../../src/kernel/effect.js";
-import { subjects } from "../../src/names/subjects.js";
-import type { PeerRequest } from "../../src/protocol/peer.js";
-import type { PositionRange } from "../../src/table/table.js";
-import { HistoryWalk } from "../../src/tracking/history-walk.js";
-import type { LogPoint } from "../../src/tracking/summary.js";
-import { trackingTuning } from "../../src/tracking/tuning.js";
+import type { PeerRequest } from "../../src/api/protocol/peer.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { Effect, StoreWrite } from "../../src/base/kernel/effect.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { baselinesWithin } from "../../src/data/fragment/baseline.js";
+import { spend } from "../../src/data/fragment/copy-rate.js";
+import { coalesce, withoutRange } from "../../src/data/fragment/range.js";
+import { uncopiedRange } from "../../src/data/fragment/replica.js";
+import type { PositionRange } from "../../src/data/table/table.js";
+import { HistoryWalk } from "../../src/replication/tracking/history-walk.js";
+import type { LogPoint } from "../../src/replication/tracking/summary.js";
+import { trackingTuning } from "../../src/replication/tracking/tuning.js";
 import { indexedBaselines } from "./copy-delta.js";
 import type { CopyRun, HistoryFetch } from "./copy-runs.js";
 import { historyOf } from "./shared-copies.js";

@@ -4,16 +4,16 @@
 // Invariant: the stored cursor does not pass a row whose entries are unwritten. After an interruption such rows are
 // compared again, which derives their entries.
 
-import { rowsPart } from "../../src/fragment/chunk.js";
-import { indexOfKey, positionOfRowKey } from "../../src/fragment/layout.js";
-import { contains } from "../../src/fragment/range.js";
-import { metadataWrite } from "../../src/fragment/replica.js";
-import type { StoreEntry } from "../../src/fragment/store.js";
-import { indexWrites } from "../../src/indexes/maintenance.js";
-import { type Bytes, byteText, copyBytes, emptyBytes } from "../../src/kernel/bytes.js";
-import type { StoreWrite } from "../../src/kernel/effect.js";
-import { KeySorter } from "../../src/kernel/key-sorter.js";
-import type { CopyChunk } from "../../src/protocol/peer.js";
+import type { CopyChunk } from "../../src/api/protocol/peer.js";
+import { type Bytes, byteText, copyBytes, emptyBytes } from "../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../src/base/kernel/effect.js";
+import { KeySorter } from "../../src/base/kernel/key-sorter.js";
+import { rowsPart } from "../../src/data/fragment/chunk.js";
+import { indexOfKey, positionOfRowKey } from "../../src/data/fragment/layout.js";
+import { contains } from "../../src/data/fragment/range.js";
+import { metadataWrite } from "../../src/data/fragment/replica.js";
+import type { StoreEntry } from "../../src/data/fragment/store.js";
+import { indexWrites } from "../../src/data/indexes/maintenance.js";
 import { indexedBaselines, type Replacement } from "./copy-delta.js";
 import type { CopyRun } from "./copy-runs.js";
 import { maintainIndexes } from "./indexes.js";

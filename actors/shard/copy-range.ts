@@ -2,17 +2,17 @@
 // If splits or merges have changed the range, the rows of the local replicas involved are parked first, and those of the
 // new range are then taken back. A sibling that starts later finds the others.
 
-import type { Baseline } from "../../src/fragment/baseline.js";
-import { isLockIndexKey, isRowKey, metadataKey, tablePrefix } from "../../src/fragment/layout.js";
-import { isParked, parkedBaselines, withoutParked } from "../../src/fragment/parked.js";
-import { sameRange } from "../../src/fragment/range.js";
-import { baselinesOf, type Replica } from "../../src/fragment/replica.js";
-import { clearsOf, overlapping, rowClears } from "../../src/fragment/reshape.js";
-import { copyBytes } from "../../src/kernel/bytes.js";
-import type { Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import type { Shape } from "../../src/protocol/peer.js";
-import type { PositionRange } from "../../src/table/table.js";
+import type { Shape } from "../../src/api/protocol/peer.js";
+import { copyBytes } from "../../src/base/kernel/bytes.js";
+import type { Effects, StoreClear, StoreWrite } from "../../src/base/kernel/effect.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import type { Baseline } from "../../src/data/fragment/baseline.js";
+import { isLockIndexKey, isRowKey, metadataKey, tablePrefix } from "../../src/data/fragment/layout.js";
+import { isParked, parkedBaselines, withoutParked } from "../../src/data/fragment/parked.js";
+import { sameRange } from "../../src/data/fragment/range.js";
+import { baselinesOf, type Replica } from "../../src/data/fragment/replica.js";
+import { clearsOf, overlapping, rowClears } from "../../src/data/fragment/reshape.js";
+import type { PositionRange } from "../../src/data/table/table.js";
 import { empty, resetReplica } from "./attach.js";
 import type { CopyRun } from "./copy-runs.js";
 import { leaveOrphans } from "./indexes.js";

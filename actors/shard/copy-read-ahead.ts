@@ -6,12 +6,12 @@
 // - The session's chunks are read on the event loop for some time after a job has failed or was given up.
 
 import * as z from "zod";
-import { supports } from "../../src/config/versions.js";
-import { type ChunkContents, type ChunksRequest, chunksJob } from "../../src/fragment/chunk-reader.js";
-import { sameRange } from "../../src/fragment/range.js";
-import type { Replica } from "../../src/fragment/replica.js";
-import { type Bytes, sameBytes } from "../../src/kernel/bytes.js";
-import type { Effects, WorldMessage } from "../../src/kernel/effect.js";
+import { supports } from "../../src/base/config/versions.js";
+import { type Bytes, sameBytes } from "../../src/base/kernel/bytes.js";
+import type { Effects, WorldMessage } from "../../src/base/kernel/effect.js";
+import { type ChunkContents, type ChunksRequest, chunksJob } from "../../src/data/fragment/chunk-reader.js";
+import { sameRange } from "../../src/data/fragment/range.js";
+import type { Replica } from "../../src/data/fragment/replica.js";
 import type { ChunkOrigin, CopyRequest, CopySession, ReadAhead, ReadChunk, WaitingRequest } from "./copy-runs.js";
 import { shapeOf } from "./reshape.js";
 import { indexesOf } from "./shared-state.js";

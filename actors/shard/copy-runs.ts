@@ -1,16 +1,16 @@
 // State of transfers between replicas: full copies, and the setup and row fetches of copy-on-write moves.
 
-import type { ChunkContents } from "../../src/fragment/chunk-reader.js";
-import type { CopyRate } from "../../src/fragment/copy-rate.js";
-import type { StoreEntry } from "../../src/fragment/store.js";
-import type { Assembly } from "../../src/fragment/window-transfer.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { ReplyTo, Ticket } from "../../src/kernel/effect.js";
-import type { KeySorter } from "../../src/kernel/key-sorter.js";
-import type { NodeId } from "../../src/names/subjects.js";
-import type { CopyChunk, PeerRequest, PullRange, WindowSlice } from "../../src/protocol/peer.js";
-import type { Position, PositionRange } from "../../src/table/table.js";
-import type { HistoryWalk } from "../../src/tracking/history-walk.js";
+import type { CopyChunk, PeerRequest, PullRange, WindowSlice } from "../../src/api/protocol/peer.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { ReplyTo, Ticket } from "../../src/base/kernel/effect.js";
+import type { KeySorter } from "../../src/base/kernel/key-sorter.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import type { ChunkContents } from "../../src/data/fragment/chunk-reader.js";
+import type { CopyRate } from "../../src/data/fragment/copy-rate.js";
+import type { StoreEntry } from "../../src/data/fragment/store.js";
+import type { Assembly } from "../../src/data/fragment/window-transfer.js";
+import type { Position, PositionRange } from "../../src/data/table/table.js";
+import type { HistoryWalk } from "../../src/replication/tracking/history-walk.js";
 
 /** The destination's state of a running copy. */
 export interface CopyRun extends Assembly {

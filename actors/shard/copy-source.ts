@@ -6,13 +6,13 @@
 // - A worker thread reads the chunks (`copy-read-ahead.ts`), and requests wait for it in order. Any other chunk is read
 //   in one step once it is cached, so no read transaction outlives a step.
 
-import { supports } from "../../src/config/versions.js";
-import { chunkPlan, readChunkAt } from "../../src/fragment/chunk-reader.js";
-import { isCompleteReplica } from "../../src/fragment/replica.js";
-import { indexingSteps } from "../../src/indexes/entries.js";
-import { type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
-import type { Effect, Effects, ReplyTo, WorldMessage } from "../../src/kernel/effect.js";
-import type { PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
+import type { PeerAnswer, PeerRequest } from "../../src/api/protocol/peer.js";
+import { supports } from "../../src/base/config/versions.js";
+import { type Bytes, emptyBytes } from "../../src/base/kernel/bytes.js";
+import type { Effect, Effects, ReplyTo, WorldMessage } from "../../src/base/kernel/effect.js";
+import { chunkPlan, readChunkAt } from "../../src/data/fragment/chunk-reader.js";
+import { isCompleteReplica } from "../../src/data/fragment/replica.js";
+import { indexingSteps } from "../../src/data/indexes/entries.js";
 import { replicaIncomplete } from "./answer.js";
 import { onHistoryRequest } from "./change-history.js";
 import {

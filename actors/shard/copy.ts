@@ -12,9 +12,14 @@
 // - Rows that the store already has are compared instead of transferred, one chunk at a time (`copy-delta.ts`).
 //   This includes those of a copy that restarts, so it then transfers only what has changed.
 
-import { limits } from "../../src/config/limits.js";
-import { supports } from "../../src/config/versions.js";
-import { chunkDigest, expandBlock } from "../../src/fragment/chunk.js";
+import type { CopyChunk, PeerRequest } from "../../src/api/protocol/peer.js";
+import { limits } from "../../src/base/config/limits.js";
+import { supports } from "../../src/base/config/versions.js";
+import { type Bytes, emptyBytes, sameBytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { AskOutcome, Effect, Effects, StoreClear, Ticket } from "../../src/base/kernel/effect.js";
+import { type NodeId, subjects } from "../../src/base/names/subjects.js";
+import { chunkDigest, expandBlock } from "../../src/data/fragment/chunk.js";
 import {
   adjustCopyRate,
   adjustFloor,
@@ -23,14 +28,9 @@ import {
   sealedChunkBytesOf,
   spend,
   waitMs,
-} from "../../src/fragment/copy-rate.js";
-import { sameRange } from "../../src/fragment/range.js";
-import { metadataWrite } from "../../src/fragment/replica.js";
-import { type Bytes, emptyBytes, sameBytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { AskOutcome, Effect, Effects, StoreClear, Ticket } from "../../src/kernel/effect.js";
-import { type NodeId, subjects } from "../../src/names/subjects.js";
-import type { CopyChunk, PeerRequest } from "../../src/protocol/peer.js";
+} from "../../src/data/fragment/copy-rate.js";
+import { sameRange } from "../../src/data/fragment/range.js";
+import { metadataWrite } from "../../src/data/fragment/replica.js";
 import { empty } from "./attach.js";
 import { type Commit, takeChunk } from "./copy-apply.js";
 import { awaitsLocalRows, noRows, noteLatency, offerRows, startDelta } from "./copy-delta.js";

@@ -2,12 +2,12 @@
 // logged, so each copy in the queue would otherwise be evaluated again and make the others wait longer still.
 // Invariant: a rejection is repeated only while evaluating the write would give the same one.
 
-import type { Batch } from "../../src/fragment/batch.js";
-import { expiryOf } from "../../src/fragment/expiry.js";
-import { versionOf } from "../../src/fragment/record.js";
-import type { Fault, FaultCode } from "../../src/kernel/fault.js";
-import { pack } from "../../src/kernel/msgpack.js";
-import { encodeStep } from "../../src/protocol/exec-codec.js";
+import { encodeStep } from "../../src/api/protocol/exec-codec.js";
+import type { Fault, FaultCode } from "../../src/base/kernel/fault.js";
+import { pack } from "../../src/base/kernel/msgpack.js";
+import type { Batch } from "../../src/data/fragment/batch.js";
+import { expiryOf } from "../../src/data/fragment/expiry.js";
+import { versionOf } from "../../src/data/fragment/record.js";
 import type { WriteJob } from "./jobs.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";

@@ -1,8 +1,8 @@
 // Rejects waiting requests when their deadlines or timeouts pass.
 
-import { isSparse } from "../../src/fragment/replica.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { isSparse } from "../../src/data/fragment/replica.js";
 import { answer, deadlinePassed, refuseAll } from "./answer.js";
 import { expireWatchers } from "./changes.js";
 import { resync } from "./follow.js";

@@ -3,8 +3,8 @@
 // - The rows of several records are loaded at once.
 // - Beyond a size limit, waiting records are dropped. The newest stays, so the replica sees the gap and reads the log.
 
-import type { Context } from "../../src/kernel/context.js";
-import { type Effects, type LogRecord, none } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effects, type LogRecord, none } from "../../src/base/kernel/effect.js";
 import type { Delivery } from "./components.js";
 import { forReplication, startLoad } from "./loading.js";
 import { nextRecordPlan, recordsPlan } from "./record-plan.js";

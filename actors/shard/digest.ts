@@ -5,13 +5,13 @@
 // - A scan also checks the maintained digests, and has the store rebuild the wrong ones.
 
 import * as z from "zod";
-import { supports } from "../../src/config/versions.js";
-import { type DigestRequest, type DigestTree, digestJob, partsOf } from "../../src/fragment/digest.js";
-import { rowRange } from "../../src/fragment/layout.js";
-import type { FragmentRecord } from "../../src/fragment/record.js";
-import { isCompleteReplica } from "../../src/fragment/replica.js";
-import type { Effects, ReplyTo, Ticket, WorldMessage } from "../../src/kernel/effect.js";
-import type { DigestAnswer, PeerAnswer, PeerRequest } from "../../src/protocol/peer.js";
+import type { DigestAnswer, PeerAnswer, PeerRequest } from "../../src/api/protocol/peer.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Effects, ReplyTo, Ticket, WorldMessage } from "../../src/base/kernel/effect.js";
+import { type DigestRequest, type DigestTree, digestJob, partsOf } from "../../src/data/fragment/digest.js";
+import { rowRange } from "../../src/data/fragment/layout.js";
+import type { FragmentRecord } from "../../src/data/fragment/record.js";
+import { isCompleteReplica } from "../../src/data/fragment/replica.js";
 import type { Assignment, ShardState } from "./state.js";
 import { wake } from "./timers.js";
 import { shardTuning } from "./tuning.js";

@@ -1,6 +1,6 @@
 // What a replica stops doing while its node's disk is full. Reads are not affected.
 
-import { type Fault, fault } from "../../src/kernel/fault.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
 import type { WriteJob } from "./jobs.js";
 import type { ShardState } from "./state.js";
 

@@ -3,16 +3,16 @@
 // - A record fenced out by a newer primary was not stored. Its requests fail with NOT_PRIMARY and can be retried
 //   elsewhere with the same request id.
 
-import { limits } from "../../src/config/limits.js";
-import { decodeRecord, type FragmentRecord, lsnBefore } from "../../src/fragment/record.js";
-import { classify } from "../../src/fragment/replica.js";
-import type { AppendResult } from "../../src/kernel/appender.js";
-import { sameBytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effect, Effects, LogRecord, ReadOutcome } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import type { SharedAppended } from "../../src/log/shared-writer.js";
-import { streamSeqOf } from "../../src/names/log-segments.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { AppendResult } from "../../src/base/kernel/appender.js";
+import { sameBytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effect, Effects, LogRecord, ReadOutcome } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { streamSeqOf } from "../../src/base/names/log-segments.js";
+import { decodeRecord, type FragmentRecord, lsnBefore } from "../../src/data/fragment/record.js";
+import { classify } from "../../src/data/fragment/replica.js";
+import type { SharedAppended } from "../../src/replication/log/shared-writer.js";
 import { notPrimary, refuseAll, report } from "./answer.js";
 import { apply, readRecord } from "./apply.js";
 import { lsnAfter } from "./control-records.js";

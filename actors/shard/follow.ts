@@ -6,9 +6,9 @@
 //   trimmed before a finished copy has replayed it, a new copy catches those rows up.
 // - A lagging NATS server may serve reads, so a read that is known to be stale is retried a bounded number of times.
 
-import { type FragmentRecord, lsnBefore } from "../../src/fragment/record.js";
-import { classify, isConsistent, metadataWrite } from "../../src/fragment/replica.js";
-import { type Effects, type LogRecord, none, type ReadOutcome } from "../../src/kernel/effect.js";
+import { type Effects, type LogRecord, none, type ReadOutcome } from "../../src/base/kernel/effect.js";
+import { type FragmentRecord, lsnBefore } from "../../src/data/fragment/record.js";
+import { classify, isConsistent, metadataWrite } from "../../src/data/fragment/replica.js";
 import { apply, readRecord } from "./apply.js";
 import { type AttachStep, empty, shouldAttach } from "./attach.js";
 import { type CatchUpStep, onCatchUpRead, startCatchUp } from "./catchup.js";

@@ -1,9 +1,9 @@
 // Decides whether, when and from which replica a follower is copied.
 
-import { lsnBefore } from "../../src/fragment/record.js";
-import { baselinesOf } from "../../src/fragment/replica.js";
-import type { AskOutcome, Effects, ReadOutcome, Ticket } from "../../src/kernel/effect.js";
-import type { NodeId } from "../../src/names/subjects.js";
+import type { AskOutcome, Effects, ReadOutcome, Ticket } from "../../src/base/kernel/effect.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import { lsnBefore } from "../../src/data/fragment/record.js";
+import { baselinesOf } from "../../src/data/fragment/replica.js";
 import { readRecord } from "./apply.js";
 import { startAttach } from "./attach.js";
 import { isDiskSpaceLow, startCopy } from "./copy.js";

@@ -1,9 +1,9 @@
 // Polls the positions of a primary's followers for `write-throttle.ts`. The request has epoch 0, so it fences no
 // primary.
 
-import { type AskOutcome, type Effect, type Effects, none, type Ticket } from "../../src/kernel/effect.js";
-import { subjects } from "../../src/names/subjects.js";
-import type { PeerRequest } from "../../src/protocol/peer.js";
+import type { PeerRequest } from "../../src/api/protocol/peer.js";
+import { type AskOutcome, type Effect, type Effects, none, type Ticket } from "../../src/base/kernel/effect.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import type { ShardState } from "./state.js";
 import { shardTuning } from "./tuning.js";

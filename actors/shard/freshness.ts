@@ -1,10 +1,10 @@
 // Proves a follower's freshness for bounded reads: it requests the primary's LSN and waits until it has applied it.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { AskOutcome, Effects } from "../../src/kernel/effect.js";
-import { subjects } from "../../src/names/subjects.js";
-import type { PeerRequest } from "../../src/protocol/peer.js";
-import type { ReadLevel } from "../../src/query/query.js";
+import type { PeerRequest } from "../../src/api/protocol/peer.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { AskOutcome, Effects } from "../../src/base/kernel/effect.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import type { ReadLevel } from "../../src/data/query/query.js";
 import { refuseAll, tooStale } from "./answer.js";
 import { takeReads } from "./components.js";
 import { readPeerAnswer } from "./peer-answer.js";

@@ -1,8 +1,8 @@
 // Checks the writes of one batch against the storage quotas, and charges each row to the group that owns it.
 
-import { withoutExpiry } from "../../src/fragment/expiry.js";
-import { growthOf, type Replacement } from "../../src/fragment/row-growth.js";
-import type { Ownership } from "../../src/quota/ownership.js";
+import type { Ownership } from "../../src/control/quota/ownership.js";
+import { withoutExpiry } from "../../src/data/fragment/expiry.js";
+import { growthOf, type Replacement } from "../../src/data/fragment/row-growth.js";
 import type { GrowthGuard, OwnedGrowth } from "./growth.js";
 import { loadedRows } from "./owned-rows.js";
 import type { ShardState } from "./state.js";

@@ -1,11 +1,11 @@
 // Types for a fragment's storage use by client group; see `owned-rows.ts`.
 
-import type { QuotaCheck } from "../../src/fragment/row-growth.js";
-import type { Amount } from "../../src/quota/amount.js";
-import type { Growth } from "../../src/quota/meter.js";
-import type { Ownership } from "../../src/quota/ownership.js";
-import type { Reservations } from "../../src/quota/reservations.js";
-import type { Position, PositionRange } from "../../src/table/table.js";
+import type { Amount } from "../../src/control/quota/amount.js";
+import type { Growth } from "../../src/control/quota/meter.js";
+import type { Ownership } from "../../src/control/quota/ownership.js";
+import type { Reservations } from "../../src/control/quota/reservations.js";
+import type { QuotaCheck } from "../../src/data/fragment/row-growth.js";
+import type { Position, PositionRange } from "../../src/data/table/table.js";
 
 export interface OwnedRows {
   readonly ownership: Ownership;

@@ -4,10 +4,10 @@
 // - The stored cursor advances only with a run's last entries, so a run may be abandoned at any time.
 // - Writes maintain the index meanwhile. A collected entry that one of them has deleted is left out.
 
-import { isCompleteReplica } from "../../src/fragment/replica.js";
-import { type Bytes, byteText, emptyBytes } from "../../src/kernel/bytes.js";
-import type { StoreWrite } from "../../src/kernel/effect.js";
-import { KeySorter } from "../../src/kernel/key-sorter.js";
+import { type Bytes, byteText, emptyBytes } from "../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../src/base/kernel/effect.js";
+import { KeySorter } from "../../src/base/kernel/key-sorter.js";
+import { isCompleteReplica } from "../../src/data/fragment/replica.js";
 import type { IndexRun } from "./shared-copies.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState, ShardWiring } from "./state.js";

@@ -1,8 +1,8 @@
 // Describes a replica's index builds for its heartbeat.
 
-import { isConsistent, isSparse } from "../../src/fragment/replica.js";
-import type { IndexStatus } from "../../src/protocol/control.js";
-import { isGlobalUnique } from "../../src/query/claims.js";
+import type { IndexStatus } from "../../src/api/protocol/control.js";
+import { isConsistent, isSparse } from "../../src/data/fragment/replica.js";
+import { isGlobalUnique } from "../../src/data/query/claims.js";
 import { currentRun } from "./claim-runs.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";

@@ -1,18 +1,18 @@
 // Fetches the rows of a scan or aggregate through indexes. Index scans and sequential scans use the same row order, so
 // a read can switch between batches of rows if an index is dropped, becomes incomplete or is not selective enough.
 
-import { limits } from "../../src/config/limits.js";
-import { hasAllEntries, isCovered } from "../../src/fragment/index-coverage.js";
-import { rowKey } from "../../src/fragment/layout.js";
-import { covers } from "../../src/fragment/range.js";
-import { isCompleteReplica } from "../../src/fragment/replica.js";
-import type { ReadPlan, StoreEntry } from "../../src/fragment/store.js";
-import { exactSpans, gatherSpans, nextPositions, rangeSpans } from "../../src/indexes/lookup.js";
-import { planLookups } from "../../src/indexes/plan.js";
-import { afterBytes } from "../../src/kernel/bytes.js";
-import { findsAllBeforeRebuild } from "../../src/query/former-spellings.js";
-import type { Filter } from "../../src/query/query.js";
-import type { IndexDef, Position, PositionRange } from "../../src/table/table.js";
+import { limits } from "../../src/base/config/limits.js";
+import { afterBytes } from "../../src/base/kernel/bytes.js";
+import { hasAllEntries, isCovered } from "../../src/data/fragment/index-coverage.js";
+import { rowKey } from "../../src/data/fragment/layout.js";
+import { covers } from "../../src/data/fragment/range.js";
+import { isCompleteReplica } from "../../src/data/fragment/replica.js";
+import type { ReadPlan, StoreEntry } from "../../src/data/fragment/store.js";
+import { exactSpans, gatherSpans, nextPositions, rangeSpans } from "../../src/data/indexes/lookup.js";
+import { planLookups } from "../../src/data/indexes/plan.js";
+import { findsAllBeforeRebuild } from "../../src/data/query/former-spellings.js";
+import type { Filter } from "../../src/data/query/query.js";
+import type { IndexDef, Position, PositionRange } from "../../src/data/table/table.js";
 import type { IndexedRead, SliceJob } from "./jobs.js";
 import { parkedFilter } from "./parked-entries.js";
 import { rowsInSliceBytes } from "./row-slices.js";

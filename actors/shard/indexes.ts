@@ -4,13 +4,16 @@
 // - Clearing a range (after a move or a restarted copy) leaves orphaned entries, which a later sweep removes.
 // - Batches yield to requests, to each other and to the disk.
 
+import { afterBytes, type Bytes, byteText, compareBytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effects, none, type StoreClear, type StoreSpan, type StoreWrite } from "../../src/base/kernel/effect.js";
 import {
   adjustCoverage,
   advanceCoverage,
   completeCoverage,
   isCovered,
   rewindCoverage,
-} from "../../src/fragment/index-coverage.js";
+} from "../../src/data/fragment/index-coverage.js";
 import {
   clearedRows,
   documentStart,
@@ -19,19 +22,16 @@ import {
   indexRange,
   isRowKey,
   positionOfRowKey,
-} from "../../src/fragment/layout.js";
-import { isParked } from "../../src/fragment/parked.js";
-import type { RowChange } from "../../src/fragment/record.js";
-import { isCompleteReplica, metadataWrite } from "../../src/fragment/replica.js";
-import { hasOthers } from "../../src/fragment/reshape.js";
-import { isEmptyRange, type ReadPlan, type Store } from "../../src/fragment/store.js";
-import { type Indexes, indexingSteps } from "../../src/indexes/entries.js";
-import { entriesOf, indexWrites } from "../../src/indexes/maintenance.js";
-import { OrphanSlice, orphanKeys, orphanMark, orphanWrites } from "../../src/indexes/orphans.js";
-import { afterBytes, type Bytes, byteText, compareBytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Effects, none, type StoreClear, type StoreSpan, type StoreWrite } from "../../src/kernel/effect.js";
-import { Budget } from "../../src/query/budget.js";
+} from "../../src/data/fragment/layout.js";
+import { isParked } from "../../src/data/fragment/parked.js";
+import type { RowChange } from "../../src/data/fragment/record.js";
+import { isCompleteReplica, metadataWrite } from "../../src/data/fragment/replica.js";
+import { hasOthers } from "../../src/data/fragment/reshape.js";
+import { isEmptyRange, type ReadPlan, type Store } from "../../src/data/fragment/store.js";
+import { type Indexes, indexingSteps } from "../../src/data/indexes/entries.js";
+import { entriesOf, indexWrites } from "../../src/data/indexes/maintenance.js";
+import { OrphanSlice, orphanKeys, orphanMark, orphanWrites } from "../../src/data/indexes/orphans.js";
+import { Budget } from "../../src/data/query/budget.js";
 import { acquireRun, dropInvalidRun, isCollecting, noteDeletedEntries, ownRun, takeEntries } from "./index-run.js";
 import { afterLoad, inBackground } from "./loading.js";
 import { noteIndexedWrites } from "./ordered-read.js";

@@ -1,9 +1,9 @@
 // Assertions on a replica's records and queues. A violation closes the replica (see `node/closed-replicas.ts`).
 
-import { limits } from "../../src/config/limits.js";
-import { lsnBefore, type RecordBody } from "../../src/fragment/record.js";
-import type { Replica } from "../../src/fragment/replica.js";
-import { invariant } from "../../src/kernel/invariant.js";
+import { limits } from "../../src/base/config/limits.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
+import { lsnBefore, type RecordBody } from "../../src/data/fragment/record.js";
+import type { Replica } from "../../src/data/fragment/replica.js";
 import { isWithinRange } from "./stale-deletions.js";
 import type { ShardState } from "./state.js";
 

@@ -1,30 +1,30 @@
 // Types for a shard's queued and running operations and its watchers.
 
-import type { JournalBuffer } from "../../src/fragment/journal.js";
-import type { FragmentRecord } from "../../src/fragment/record.js";
-import type { ShortHash } from "../../src/fragment/short-hash.js";
-import type { Found } from "../../src/indexes/lookup.js";
-import type { OrderWalk } from "../../src/indexes/order-walk.js";
-import type { Lookup } from "../../src/indexes/plan.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects, StoreRead, Ticket } from "../../src/kernel/effect.js";
-import type { Fault } from "../../src/kernel/fault.js";
-import type { AbsorbedFragment } from "../../src/ledger/reshape.js";
-import type { SequenceSearch } from "../../src/log/sequence-search.js";
-import type { Grant } from "../../src/log/shared-writer.js";
-import type { FragmentId } from "../../src/names/subjects.js";
-import type { Groups } from "../../src/query/aggregate.js";
-import type { Budget } from "../../src/query/budget.js";
-import type { Change, Op, OpResult, ScanOp } from "../../src/query/exec.js";
-import type { FieldExtract } from "../../src/query/extract.js";
-import type { Projection } from "../../src/query/projection.js";
-import type { Filter, Order, Place } from "../../src/query/query.js";
-import type { TenantTest } from "../../src/query/tenant-filter.js";
-import type { TopRows } from "../../src/query/top-rows.js";
-import type { KeyedTable } from "../../src/table/key.js";
-import type { Position, PositionRange } from "../../src/table/table.js";
-import type { TenantTable } from "../../src/table/tenant.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects, StoreRead, Ticket } from "../../src/base/kernel/effect.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import type { AbsorbedFragment } from "../../src/control/ledger/reshape.js";
+import type { JournalBuffer } from "../../src/data/fragment/journal.js";
+import type { FragmentRecord } from "../../src/data/fragment/record.js";
+import type { ShortHash } from "../../src/data/fragment/short-hash.js";
+import type { Found } from "../../src/data/indexes/lookup.js";
+import type { OrderWalk } from "../../src/data/indexes/order-walk.js";
+import type { Lookup } from "../../src/data/indexes/plan.js";
+import type { Groups } from "../../src/data/query/aggregate.js";
+import type { Budget } from "../../src/data/query/budget.js";
+import type { Change, Op, OpResult, ScanOp } from "../../src/data/query/exec.js";
+import type { FieldExtract } from "../../src/data/query/extract.js";
+import type { Projection } from "../../src/data/query/projection.js";
+import type { Filter, Order, Place } from "../../src/data/query/query.js";
+import type { TenantTest } from "../../src/data/query/tenant-filter.js";
+import type { TopRows } from "../../src/data/query/top-rows.js";
+import type { KeyedTable } from "../../src/data/table/key.js";
+import type { Position, PositionRange } from "../../src/data/table/table.js";
+import type { TenantTable } from "../../src/data/table/tenant.js";
+import type { SequenceSearch } from "../../src/replication/log/sequence-search.js";
+import type { Grant } from "../../src/replication/log/shared-writer.js";
 import type { GrowthGuard } from "./growth.js";
 
 /** The position of a result in the node's reply. */
@@ -225,7 +225,7 @@ export interface Done {
   readonly result: OpResult;
 }
 
-/** Receives the work that only a shard can measure; see `src/load/work.ts`. */
+/** Receives the work that only a shard can measure; see `src/prediction/load/work.ts`. */
 export interface WorkSink {
   /** Called for each batch of rows, so that long and failed scans count too. */
   examined(slot: Slot, work: number, rows: number): void;

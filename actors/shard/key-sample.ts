@@ -1,12 +1,12 @@
 // Samples a primary's accessed keys, to estimate its load distribution and find hot keys.
 
-import { contains } from "../../src/fragment/range.js";
-import type { Replica } from "../../src/fragment/replica.js";
-import { compareBytes } from "../../src/kernel/bytes.js";
-import { createKeyLoad, halvingCut, isIndivisible, shareFrom } from "../../src/load/keys.js";
-import type { Op } from "../../src/query/exec.js";
-import { splitKeyBefore } from "../../src/table/split-key.js";
-import type { Position } from "../../src/table/table.js";
+import { compareBytes } from "../../src/base/kernel/bytes.js";
+import { contains } from "../../src/data/fragment/range.js";
+import type { Replica } from "../../src/data/fragment/replica.js";
+import type { Op } from "../../src/data/query/exec.js";
+import { splitKeyBefore } from "../../src/data/table/split-key.js";
+import type { Position } from "../../src/data/table/table.js";
+import { createKeyLoad, halvingCut, isIndivisible, shareFrom } from "../../src/prediction/load/keys.js";
 import type { ShardState } from "./state.js";
 
 /** Counts one operation; scans, aggregates and feeds have no key. */

@@ -1,9 +1,9 @@
 // Defines what happens to every field of a shard's state when the replica's range or role changes.
 // The tables are total: a new field, in `ShardState` or in one of its components, does not compile without a rule.
 
-import { contains } from "../../src/fragment/range.js";
-import { type Effects, none } from "../../src/kernel/effect.js";
-import type { Fault } from "../../src/kernel/fault.js";
+import { type Effects, none } from "../../src/base/kernel/effect.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
+import { contains } from "../../src/data/fragment/range.js";
 import { notPrimary, refuse, refuseAll, wrongFragment } from "./answer.js";
 import { leaveTurn } from "./claims.js";
 import { type Components, createComponents } from "./components.js";

@@ -2,10 +2,10 @@
 // primary has already applied. A message to the shard would double the cost.
 // All other records take the normal path. Order is preserved because only the next LSN is applied here.
 
-import { decodeRecord } from "../../src/fragment/record.js";
-import { classify } from "../../src/fragment/replica.js";
-import { none } from "../../src/kernel/effect.js";
-import { childFailed } from "../../src/kernel/kernel.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { childFailed } from "../../src/base/kernel/kernel.js";
+import { decodeRecord } from "../../src/data/fragment/record.js";
+import { classify } from "../../src/data/fragment/replica.js";
 import { apply, isRoutine } from "./apply.js";
 import { isStoreExhausted } from "./disk-space.js";
 import { indexesOf } from "./shared-state.js";

@@ -3,9 +3,9 @@
 // - Work checks the lease, role, range, deadline and locks when it runs, and reads the store only then.
 // - A read that was not planned, or was evicted again, blocks the host but returns the same result.
 
-import { isCached, type ReadPlan } from "../../src/fragment/store.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Effects, none } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effects, none } from "../../src/base/kernel/effect.js";
+import { isCached, type ReadPlan } from "../../src/data/fragment/store.js";
 import type { Load, Loaded, LoadPurpose, LoadRequest } from "./jobs.js";
 import type { ShardState } from "./state.js";
 

@@ -1,9 +1,9 @@
 // Reports a primary's row locks and their waiters.
 
-import { conflictingLocks } from "../../src/fragment/row-locks.js";
-import { byteText } from "../../src/kernel/bytes.js";
-import type { HeldRow } from "../../src/protocol/peer.js";
-import type { TransactionId } from "../../src/query/phase.js";
+import type { HeldRow } from "../../src/api/protocol/peer.js";
+import { byteText } from "../../src/base/kernel/bytes.js";
+import { conflictingLocks } from "../../src/data/fragment/row-locks.js";
+import type { TransactionId } from "../../src/data/query/phase.js";
 import type { LockView } from "./lock-table.js";
 import { mayRead } from "./read.js";
 import type { ShardState } from "./state.js";

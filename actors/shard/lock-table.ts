@@ -1,10 +1,10 @@
 // Types for a replica's in-memory lock table; see `locks.ts`.
 
-import type { Reservations } from "../../src/fragment/reservations.js";
-import type { RowLock } from "../../src/fragment/row-locks.js";
-import type { HeldRow } from "../../src/protocol/peer.js";
-import type { TransactionId } from "../../src/query/phase.js";
-import type { Position, TableDef } from "../../src/table/table.js";
+import type { HeldRow } from "../../src/api/protocol/peer.js";
+import type { Reservations } from "../../src/data/fragment/reservations.js";
+import type { RowLock } from "../../src/data/fragment/row-locks.js";
+import type { TransactionId } from "../../src/data/query/phase.js";
+import type { Position, TableDef } from "../../src/data/table/table.js";
 
 export interface LockedRow {
   /** Position of the lock entry. */

@@ -5,6 +5,10 @@
 // - If no outcome arrives, the coordinator has failed or is partitioned. Routers are then asked repeatedly to resolve
 //   the transaction.
 
+import { afterBytes, type Bytes, byteText, compareBytes, emptyBytes } from "../../src/base/kernel/bytes.js";
+import { type Effect, type Effects, none, type StoreWrite } from "../../src/base/kernel/effect.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import {
   documentStart,
   isRowKey,
@@ -12,18 +16,14 @@ import {
   lockIndexRange,
   positionOfRowKey,
   rowKey,
-} from "../../src/fragment/layout.js";
-import { decodeLockEntry, isLockEntry, lockModeOf, parseLockPosition } from "../../src/fragment/lock-entry.js";
-import { contains } from "../../src/fragment/range.js";
-import { uncopiedRange } from "../../src/fragment/replica.js";
-import { type ReadPlan, salvage } from "../../src/fragment/store.js";
-import { afterBytes, type Bytes, byteText, compareBytes, emptyBytes } from "../../src/kernel/bytes.js";
-import { type Effect, type Effects, none, type StoreWrite } from "../../src/kernel/effect.js";
-import { invariant } from "../../src/kernel/invariant.js";
-import { subjects } from "../../src/names/subjects.js";
-import { encodeRowRef, type RowRef, type TransactionId } from "../../src/query/phase.js";
-import type { ReadLevel } from "../../src/query/query.js";
-import type { Position, PositionRange } from "../../src/table/table.js";
+} from "../../src/data/fragment/layout.js";
+import { decodeLockEntry, isLockEntry, lockModeOf, parseLockPosition } from "../../src/data/fragment/lock-entry.js";
+import { contains } from "../../src/data/fragment/range.js";
+import { uncopiedRange } from "../../src/data/fragment/replica.js";
+import { type ReadPlan, salvage } from "../../src/data/fragment/store.js";
+import { encodeRowRef, type RowRef, type TransactionId } from "../../src/data/query/phase.js";
+import type { ReadLevel } from "../../src/data/query/query.js";
+import type { Position, PositionRange } from "../../src/data/table/table.js";
 import type { ShardState } from "./state.js";
 import { wake } from "./timers.js";
 import { shardTuning } from "./tuning.js";

@@ -4,10 +4,10 @@
 // - Trimming eventually empties the subject of an old segment, which would then accept an append from a deposed
 //   primary. A primary that finds its subject empty therefore writes no data until its lease confirms its role.
 
-import { supports } from "../../src/config/versions.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { segmentOf, streamSeqOf } from "../../src/names/log-segments.js";
-import type { ReplicaStatus } from "../../src/protocol/control.js";
+import type { ReplicaStatus } from "../../src/api/protocol/control.js";
+import { supports } from "../../src/base/config/versions.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { segmentOf, streamSeqOf } from "../../src/base/names/log-segments.js";
 import type { ShardState } from "./state.js";
 
 /** Whether the replica has applied the record that ends this shard's segment. */

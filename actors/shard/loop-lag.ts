@@ -1,8 +1,8 @@
 // Measures the strain on a node during copies: its request latency, and its event-loop lag as the delay of a timer.
 
-import { strainedLateMs } from "../../src/fragment/copy-rate.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { strainedLateMs } from "../../src/data/fragment/copy-rate.js";
 import type { LoopLag } from "./components.js";
 import type { ShardState } from "./state.js";
 import { wake } from "./timers.js";

@@ -1,12 +1,12 @@
 // Compares the positions of an opening primary, its peers and the end of its log, for `promote.ts`.
 
-import { supports } from "../../src/config/versions.js";
-import { isConsistent } from "../../src/fragment/replica.js";
-import { sameBytes } from "../../src/kernel/bytes.js";
-import { mayHaveLostWrites } from "../../src/kernel/lost-versions.js";
-import { streamSeqOf } from "../../src/names/log-segments.js";
-import type { NodeId } from "../../src/names/subjects.js";
-import type { ReplicaPosition } from "../../src/protocol/peer.js";
+import type { ReplicaPosition } from "../../src/api/protocol/peer.js";
+import { supports } from "../../src/base/config/versions.js";
+import { sameBytes } from "../../src/base/kernel/bytes.js";
+import { mayHaveLostWrites } from "../../src/base/kernel/lost-versions.js";
+import { streamSeqOf } from "../../src/base/names/log-segments.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
+import { isConsistent } from "../../src/data/fragment/replica.js";
 import { isRedirected } from "./log-move.js";
 import type { Mode, ShardState, Tail } from "./state.js";
 

@@ -3,8 +3,8 @@
 // - Primaries go first.
 // - A turn ends when the replica's state changes, or after a time limit, so that stuck replicas block no others.
 
-import type { FragmentId } from "../../src/names/subjects.js";
-import type { ReplicaStatus } from "../../src/protocol/control.js";
+import type { ReplicaStatus } from "../../src/api/protocol/control.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
 
 export const maxTurns = 128;
 const maxTurnMs = 2000;

@@ -7,25 +7,25 @@
 // the reply only if the row belongs in it before or after the transaction. Rows that are not cached become pending too,
 // and are loaded together before the next slice.
 
-import { limits } from "../../src/config/limits.js";
-import { documentStart, isRowKey, positionOfRowKey, readRow, rowKey } from "../../src/fragment/layout.js";
-import { decodeLockEntry, lockPosition } from "../../src/fragment/lock-entry.js";
-import { projectBytes } from "../../src/fragment/project-row.js";
-import { contains } from "../../src/fragment/range.js";
-import { isCached, type ReadPlan } from "../../src/fragment/store.js";
-import { maxGathered } from "../../src/indexes/lookup.js";
-import { planOrder } from "../../src/indexes/order-plan.js";
-import { OrderWalk } from "../../src/indexes/order-walk.js";
-import { sortKeyOf } from "../../src/indexes/sort-key.js";
-import { type Bytes, byteText, copyBytes, emptyBytes } from "../../src/kernel/bytes.js";
-import type { StoreWrite } from "../../src/kernel/effect.js";
-import { examineWork } from "../../src/load/work.js";
-import type { ScanOp, ScanResult } from "../../src/query/exec.js";
-import { comparePlaces, hasValue, startOfRows } from "../../src/query/order.js";
-import { createProjection } from "../../src/query/projection.js";
-import type { Order, Place } from "../../src/query/query.js";
-import { TopRows } from "../../src/query/top-rows.js";
-import type { Position, PositionRange } from "../../src/table/table.js";
+import { limits } from "../../src/base/config/limits.js";
+import { type Bytes, byteText, copyBytes, emptyBytes } from "../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../src/base/kernel/effect.js";
+import { documentStart, isRowKey, positionOfRowKey, readRow, rowKey } from "../../src/data/fragment/layout.js";
+import { decodeLockEntry, lockPosition } from "../../src/data/fragment/lock-entry.js";
+import { projectBytes } from "../../src/data/fragment/project-row.js";
+import { contains } from "../../src/data/fragment/range.js";
+import { isCached, type ReadPlan } from "../../src/data/fragment/store.js";
+import { maxGathered } from "../../src/data/indexes/lookup.js";
+import { planOrder } from "../../src/data/indexes/order-plan.js";
+import { OrderWalk } from "../../src/data/indexes/order-walk.js";
+import { sortKeyOf } from "../../src/data/indexes/sort-key.js";
+import type { ScanOp, ScanResult } from "../../src/data/query/exec.js";
+import { comparePlaces, hasValue, startOfRows } from "../../src/data/query/order.js";
+import { createProjection } from "../../src/data/query/projection.js";
+import type { Order, Place } from "../../src/data/query/query.js";
+import { TopRows } from "../../src/data/query/top-rows.js";
+import type { Position, PositionRange } from "../../src/data/table/table.js";
+import { examineWork } from "../../src/prediction/load/work.js";
 import { usableIndexes } from "./indexed-read.js";
 import type { IndexSearch, OrderedRead, SliceJob } from "./jobs.js";
 import { lockedFor } from "./locks.js";

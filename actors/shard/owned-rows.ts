@@ -4,16 +4,16 @@
 // - A record counts from when it is sent, and counting restarts if it is not stored.
 // - Transaction entries are not counted. A prepared transaction reserves what its commit will add.
 
-import { documentStart, rowKey } from "../../src/fragment/layout.js";
-import { decodeLockEntry, isLockEntry } from "../../src/fragment/lock-entry.js";
-import { isSparse } from "../../src/fragment/replica.js";
-import { growthOf } from "../../src/fragment/row-growth.js";
-import type { ReadPlan } from "../../src/fragment/store.js";
-import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
-import { type Effects, none } from "../../src/kernel/effect.js";
-import { type Amount, minus, nothing, plus } from "../../src/quota/amount.js";
-import { Reservations } from "../../src/quota/reservations.js";
-import type { Position } from "../../src/table/table.js";
+import { type Bytes, compareBytes } from "../../src/base/kernel/bytes.js";
+import { type Effects, none } from "../../src/base/kernel/effect.js";
+import { type Amount, minus, nothing, plus } from "../../src/control/quota/amount.js";
+import { Reservations } from "../../src/control/quota/reservations.js";
+import { documentStart, rowKey } from "../../src/data/fragment/layout.js";
+import { decodeLockEntry, isLockEntry } from "../../src/data/fragment/lock-entry.js";
+import { isSparse } from "../../src/data/fragment/replica.js";
+import { growthOf } from "../../src/data/fragment/row-growth.js";
+import type { ReadPlan } from "../../src/data/fragment/store.js";
+import type { Position } from "../../src/data/table/table.js";
 import type { GrowthGuard, OwnedRows } from "./growth.js";
 import { sliceFrom, walkSlice } from "./row-slices.js";
 import type { ShardState } from "./state.js";

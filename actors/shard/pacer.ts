@@ -2,8 +2,8 @@
 // A request needs several turns of the event loop. Without the pause, each of them would wait for another long step,
 // however short the request itself is.
 
-import { limits } from "../../src/config/limits.js";
-import { maxSteps } from "../../src/query/budget.js";
+import { limits } from "../../src/base/config/limits.js";
+import { maxSteps } from "../../src/data/query/budget.js";
 
 /** The pause is about a quarter of the time that the work took. */
 const stepsPerPauseMs = 40_000;

@@ -1,9 +1,9 @@
 // Keeps the index entries of parked rows from slowing queries down. Queries skip them, which is cheap while they are
 // mixed with the others. A query that finds almost nothing else, as at the head of a queue, has them discarded.
 
-import { rangeAround } from "../../src/fragment/range.js";
-import { maxGathered } from "../../src/indexes/lookup.js";
-import type { Position } from "../../src/table/table.js";
+import { rangeAround } from "../../src/data/fragment/range.js";
+import { maxGathered } from "../../src/data/indexes/lookup.js";
+import type { Position } from "../../src/data/table/table.js";
 import { parkedIn } from "./shared-copies.js";
 import type { ShardState } from "./state.js";
 

@@ -1,8 +1,8 @@
 // Decodes the answers of other replicas and logs those that are rejected.
 
-import type { Result } from "../../src/kernel/fault.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import { decodePeerAnswer, type PeerAnswer } from "../../src/protocol/peer.js";
+import { decodePeerAnswer, type PeerAnswer } from "../../src/api/protocol/peer.js";
+import type { Result } from "../../src/base/kernel/fault.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
 import type { ShardState } from "./state.js";
 
 export function readPeerAnswer(state: ShardState, body: unknown): Result<PeerAnswer> {

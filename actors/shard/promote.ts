@@ -7,15 +7,15 @@
 // A partially copied replica can open once it has applied the log, but cannot be copied. If it alone has some records,
 // promotion of another replica waits until it is complete.
 
-import { type FragmentRecord, lsnBefore, type RecordKind, zeroHash } from "../../src/fragment/record.js";
-import { classify, isAbandoned, isConsistent, isOvertakenSkip, isSparse } from "../../src/fragment/replica.js";
-import { isSuperseded } from "../../src/fragment/superseded.js";
-import { sameBytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { AskOutcome, Effect, Effects, LogRecord, ReadOutcome, Ticket } from "../../src/kernel/effect.js";
-import { segmentOf, segmentStart } from "../../src/names/log-segments.js";
-import { type NodeId, subjects } from "../../src/names/subjects.js";
-import type { PeerRequest } from "../../src/protocol/peer.js";
+import type { PeerRequest } from "../../src/api/protocol/peer.js";
+import { sameBytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { AskOutcome, Effect, Effects, LogRecord, ReadOutcome, Ticket } from "../../src/base/kernel/effect.js";
+import { segmentOf, segmentStart } from "../../src/base/names/log-segments.js";
+import { type NodeId, subjects } from "../../src/base/names/subjects.js";
+import { type FragmentRecord, lsnBefore, type RecordKind, zeroHash } from "../../src/data/fragment/record.js";
+import { classify, isAbandoned, isConsistent, isOvertakenSkip, isSparse } from "../../src/data/fragment/replica.js";
+import { isSuperseded } from "../../src/data/fragment/superseded.js";
 import { refuseAll } from "./answer.js";
 import { apply, readRecord } from "./apply.js";
 import {

@@ -5,19 +5,26 @@
 //   record being appended.
 // - An unreachable row is never reported as absent. Waiters get UNAVAILABLE after `sourceTimeoutMs` without a source.
 
-import { limits } from "../../src/config/limits.js";
-import { adjustCopyRate, chunkBytesOf, costBytes, spend, waitMs } from "../../src/fragment/copy-rate.js";
-import { markKey } from "../../src/fragment/layout.js";
-import { intersect } from "../../src/fragment/range.js";
-import { isConsistent, isSparse, metadataWrite } from "../../src/fragment/replica.js";
-import { around, isMissing, mergePulled, missingRanges, nextMissing, type Pulled } from "../../src/fragment/sparse.js";
-import { byteText, compareBytes, sameBytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type AskOutcome, type Effect, type Effects, none, type Ticket } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { type NodeId, subjects } from "../../src/names/subjects.js";
-import type { PeerRequest, PulledRows, PullRange } from "../../src/protocol/peer.js";
-import type { Position, PositionRange } from "../../src/table/table.js";
+import type { PeerRequest, PulledRows, PullRange } from "../../src/api/protocol/peer.js";
+import { limits } from "../../src/base/config/limits.js";
+import { byteText, compareBytes, sameBytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type AskOutcome, type Effect, type Effects, none, type Ticket } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { type NodeId, subjects } from "../../src/base/names/subjects.js";
+import { adjustCopyRate, chunkBytesOf, costBytes, spend, waitMs } from "../../src/data/fragment/copy-rate.js";
+import { markKey } from "../../src/data/fragment/layout.js";
+import { intersect } from "../../src/data/fragment/range.js";
+import { isConsistent, isSparse, metadataWrite } from "../../src/data/fragment/replica.js";
+import {
+  around,
+  isMissing,
+  mergePulled,
+  missingRanges,
+  nextMissing,
+  type Pulled,
+} from "../../src/data/fragment/sparse.js";
+import type { Position, PositionRange } from "../../src/data/table/table.js";
 import { refuse, refuseAll } from "./answer.js";
 import { takeReads } from "./components.js";
 import { copyFailed } from "./copy-failure.js";

@@ -1,16 +1,16 @@
 // Reads one slice of a scan's range in key order, through an index if the filter has one, and decides which rows match.
 
-import { limits } from "../../src/config/limits.js";
-import { positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
-import { isLiveRow } from "../../src/fragment/lock-entry.js";
-import { type ReadPlan, spanOf } from "../../src/fragment/store.js";
-import { runsIntoList } from "../../src/indexes/explain.js";
-import { afterBytes, type Bytes, compareBytes } from "../../src/kernel/bytes.js";
-import { examineWork } from "../../src/load/work.js";
-import type { OpResult, ScanResult } from "../../src/query/exec.js";
-import { matches } from "../../src/query/filter.js";
-import type { Document } from "../../src/query/query.js";
-import type { Position, PositionRange } from "../../src/table/table.js";
+import { limits } from "../../src/base/config/limits.js";
+import { afterBytes, type Bytes, compareBytes } from "../../src/base/kernel/bytes.js";
+import { positionOfRowKey, rowRange } from "../../src/data/fragment/layout.js";
+import { isLiveRow } from "../../src/data/fragment/lock-entry.js";
+import { type ReadPlan, spanOf } from "../../src/data/fragment/store.js";
+import { runsIntoList } from "../../src/data/indexes/explain.js";
+import type { OpResult, ScanResult } from "../../src/data/query/exec.js";
+import { matches } from "../../src/data/query/filter.js";
+import type { Document } from "../../src/data/query/query.js";
+import type { Position, PositionRange } from "../../src/data/table/table.js";
+import { examineWork } from "../../src/prediction/load/work.js";
 import { indexedPlan, indexedRows, weighIndex } from "./indexed-read.js";
 import type { SliceJob } from "./jobs.js";
 import type { ShardState } from "./state.js";

@@ -4,8 +4,8 @@
 // - Waiting reads share one record, and a write's record serves too.
 // - The rows may be outdated after that append, so their expiry is judged as of the read's arrival.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
 import { submitMark } from "./control-records.js";
 import { resumeReads } from "./freshness.js";
 import type { Flight, ReadJob } from "./jobs.js";

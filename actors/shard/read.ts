@@ -5,28 +5,28 @@
 // - A scan reads `limits.sliceRows` rows per step, or fewer if they are costly, and each row is current as of its step.
 // - On a partially copied primary, a read waits for missing rows; see `pull.ts`.
 
-import { limits } from "../../src/config/limits.js";
-import { supports } from "../../src/config/versions.js";
-import { readRow, rowKey } from "../../src/fragment/layout.js";
-import { isLiveRow } from "../../src/fragment/lock-entry.js";
-import { contains, covers } from "../../src/fragment/range.js";
-import { isCompleteReplica } from "../../src/fragment/replica.js";
-import { isCached } from "../../src/fragment/store.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { isNullClaim, obsoleteNullClaim } from "../../src/legacy/null-claims.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import type { PeerAnswer } from "../../src/protocol/peer.js";
-import { createGroups } from "../../src/query/aggregate.js";
-import { Budget } from "../../src/query/budget.js";
-import type { OpResult } from "../../src/query/exec.js";
-import { FieldExtract, fieldsOf } from "../../src/query/extract.js";
-import { termFields } from "../../src/query/grouping.js";
-import type { FieldPath, ReadLevel } from "../../src/query/query.js";
-import { tenantTest } from "../../src/query/tenant-filter.js";
-import type { PositionRange } from "../../src/table/table.js";
+import type { PeerAnswer } from "../../src/api/protocol/peer.js";
+import { limits } from "../../src/base/config/limits.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects, ReplyTo } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { readRow, rowKey } from "../../src/data/fragment/layout.js";
+import { isLiveRow } from "../../src/data/fragment/lock-entry.js";
+import { contains, covers } from "../../src/data/fragment/range.js";
+import { isCompleteReplica } from "../../src/data/fragment/replica.js";
+import { isCached } from "../../src/data/fragment/store.js";
+import { isNullClaim, obsoleteNullClaim } from "../../src/data/legacy/null-claims.js";
+import { createGroups } from "../../src/data/query/aggregate.js";
+import { Budget } from "../../src/data/query/budget.js";
+import type { OpResult } from "../../src/data/query/exec.js";
+import { FieldExtract, fieldsOf } from "../../src/data/query/extract.js";
+import { termFields } from "../../src/data/query/grouping.js";
+import type { FieldPath, ReadLevel } from "../../src/data/query/query.js";
+import { tenantTest } from "../../src/data/query/tenant-filter.js";
+import type { PositionRange } from "../../src/data/table/table.js";
 import {
   answer,
   deadlinePassed,

@@ -5,10 +5,10 @@
 // - A step applies a bounded number of data records, or one control record. A split reads the results of earlier
 //   records from the store, and a commit is visible only in the next step.
 
-import { type FragmentRecord, lsnBefore } from "../../src/fragment/record.js";
-import { classify } from "../../src/fragment/replica.js";
-import type { Effect, Effects, LogRecord } from "../../src/kernel/effect.js";
-import { maxSteps } from "../../src/query/budget.js";
+import type { Effect, Effects, LogRecord } from "../../src/base/kernel/effect.js";
+import { type FragmentRecord, lsnBefore } from "../../src/data/fragment/record.js";
+import { classify } from "../../src/data/fragment/replica.js";
+import { maxSteps } from "../../src/data/query/budget.js";
 import { apply, readRecord } from "./apply.js";
 import { isReady } from "./reshape.js";
 import type { ShardState } from "./state.js";

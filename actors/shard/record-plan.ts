@@ -1,11 +1,11 @@
 // Plans the reads of applying log records: old rows for index maintenance, and request ids for a split or merge.
 
-import { lockIndexRange, positionOfRowKey, rowKey, windowRange } from "../../src/fragment/layout.js";
-import { decodeRecord, type FragmentRecord, lsnBefore } from "../../src/fragment/record.js";
-import { readReplica } from "../../src/fragment/reshape.js";
-import { type ReadPlan, spanOf } from "../../src/fragment/store.js";
-import type { LogRecord } from "../../src/kernel/effect.js";
-import type { FragmentId } from "../../src/names/subjects.js";
+import type { LogRecord } from "../../src/base/kernel/effect.js";
+import type { FragmentId } from "../../src/base/names/subjects.js";
+import { lockIndexRange, positionOfRowKey, rowKey, windowRange } from "../../src/data/fragment/layout.js";
+import { decodeRecord, type FragmentRecord, lsnBefore } from "../../src/data/fragment/record.js";
+import { readReplica } from "../../src/data/fragment/reshape.js";
+import { type ReadPlan, spanOf } from "../../src/data/fragment/store.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
 import { uniquePlan, unvalidatedDefs } from "./unique.js";

@@ -1,11 +1,11 @@
 // Repairs a fragment's row and byte counts. The primary counts in batches and logs the difference in a checkpoint. All
 // replicas derive their counts from the same log, so closing one of them would not help.
 
-import { type FragmentRecord, noChanges } from "../../src/fragment/record.js";
-import { isSparse } from "../../src/fragment/replica.js";
-import type { ReadPlan } from "../../src/fragment/store.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Effects, none } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effects, none } from "../../src/base/kernel/effect.js";
+import { type FragmentRecord, noChanges } from "../../src/data/fragment/record.js";
+import { isSparse } from "../../src/data/fragment/replica.js";
+import type { ReadPlan } from "../../src/data/fragment/store.js";
 import { submitMark } from "./control-records.js";
 import { adjustCount } from "./row-count.js";
 import { sliceFrom, walkSlice } from "./row-slices.js";

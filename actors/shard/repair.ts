@@ -3,9 +3,9 @@
 // - The source is a complete, trusted replica. Until the copy ends, this replica cannot serve reads, be a source or be
 //   primary.
 
-import { isCompleteReplica } from "../../src/fragment/replica.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import type { PeerRequest } from "../../src/protocol/peer.js";
+import type { PeerRequest } from "../../src/api/protocol/peer.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { isCompleteReplica } from "../../src/data/fragment/replica.js";
 import { resync } from "./follow.js";
 import type { ShardState } from "./state.js";
 import { incident } from "./status.js";

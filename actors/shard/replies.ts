@@ -1,10 +1,10 @@
 // Dispatches replies and timers to their handlers. A purpose or timer without a handler does not compile.
 // A reply may outlive the mode or run that requested it, in which case its handler ignores it.
 
-import type { ReadPlan } from "../../src/fragment/store.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type AskOutcome, type Effects, none, type ReadOutcome, type Ticket } from "../../src/kernel/effect.js";
-import type { ReadStep } from "../../src/log/fragment-reader.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type AskOutcome, type Effects, none, type ReadOutcome, type Ticket } from "../../src/base/kernel/effect.js";
+import type { ReadPlan } from "../../src/data/fragment/store.js";
+import type { ReadStep } from "../../src/replication/log/fragment-reader.js";
 import { onAttachAnswer, onAttachTimer } from "./attach.js";
 import { onWatcherRead, serveWatchers } from "./changes.js";
 import { claimsPlan, onClaimsAnswer, onClaimsTimer } from "./claims.js";

@@ -1,13 +1,13 @@
 // Fills a shard's request window from the store or from another replica, and adds its horizon to new records.
 
-import { supports } from "../../src/config/versions.js";
-import { lsnOfWindowKey, windowKey, windowRange } from "../../src/fragment/layout.js";
-import { hashOf } from "../../src/fragment/request-digest.js";
-import type { RequestSet } from "../../src/fragment/request-set.js";
-import { createWindow, type RequestWindow } from "../../src/fragment/window.js";
-import { type Assembly, assemble } from "../../src/fragment/window-transfer.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { StoreWrite } from "../../src/kernel/effect.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../src/base/kernel/effect.js";
+import { lsnOfWindowKey, windowKey, windowRange } from "../../src/data/fragment/layout.js";
+import { hashOf } from "../../src/data/fragment/request-digest.js";
+import type { RequestSet } from "../../src/data/fragment/request-set.js";
+import { createWindow, type RequestWindow } from "../../src/data/fragment/window.js";
+import { type Assembly, assemble } from "../../src/data/fragment/window-transfer.js";
 import type { ShardState } from "./state.js";
 
 export function emptyWindow({ config, wiring }: Pick<ShardState, "config" | "wiring">): RequestWindow {

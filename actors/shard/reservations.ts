@@ -3,22 +3,22 @@
 // - A reservation begins in the write queue, so that every earlier write is applied before it is granted.
 // - It is confirmed under the conditions of a strong read.
 
-import { readRow, rowKey } from "../../src/fragment/layout.js";
-import { contains, countLeading, covers } from "../../src/fragment/range.js";
-import { extentOf, type ReservationCheck } from "../../src/fragment/reservations.js";
-import type { RowLocks } from "../../src/fragment/row-locks.js";
-import { executeStep } from "../../src/fragment/step.js";
-import { byteText, sameBytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import { pack } from "../../src/kernel/msgpack.js";
-import { Budget } from "../../src/query/budget.js";
-import type { OpResult } from "../../src/query/exec.js";
-import { ageOf, encodePhase, type Phase, type TransactionId } from "../../src/query/phase.js";
-import type { WriteStep } from "../../src/query/query.js";
-import { type FilteredRange, maxHoldMs, maxReservedRanges } from "../../src/query/reservation-phase.js";
-import { checkPosition } from "../../src/table/key.js";
+import { byteText, sameBytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { pack } from "../../src/base/kernel/msgpack.js";
+import { readRow, rowKey } from "../../src/data/fragment/layout.js";
+import { contains, countLeading, covers } from "../../src/data/fragment/range.js";
+import { extentOf, type ReservationCheck } from "../../src/data/fragment/reservations.js";
+import type { RowLocks } from "../../src/data/fragment/row-locks.js";
+import { executeStep } from "../../src/data/fragment/step.js";
+import { Budget } from "../../src/data/query/budget.js";
+import type { OpResult } from "../../src/data/query/exec.js";
+import { ageOf, encodePhase, type Phase, type TransactionId } from "../../src/data/query/phase.js";
+import type { WriteStep } from "../../src/data/query/query.js";
+import { type FilteredRange, maxHoldMs, maxReservedRanges } from "../../src/data/query/reservation-phase.js";
+import { checkPosition } from "../../src/data/table/key.js";
 import { answer, notPrimary, refuseAll, wrongFragment } from "./answer.js";
 import type { Slot } from "./jobs.js";
 import { afterLoad } from "./loading.js";

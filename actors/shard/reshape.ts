@@ -6,24 +6,24 @@
 //   copied again.
 // - Requests for rows outside the new range are rejected, and the router retries them.
 
-import { limits } from "../../src/config/limits.js";
-import { documentStart, positionOfRowKey } from "../../src/fragment/layout.js";
-import { isLockEntry } from "../../src/fragment/lock-entry.js";
-import { type FragmentRecord, noChanges } from "../../src/fragment/record.js";
-import { isCompleteReplica, type Replica } from "../../src/fragment/replica.js";
-import { noRequests } from "../../src/fragment/request-set.js";
-import { absorbReplica, mergeLsn, readReplica, rightOf, splitReplica } from "../../src/fragment/reshape.js";
-import type { ReadPlan } from "../../src/fragment/store.js";
-import { keepsAll } from "../../src/fragment/window.js";
-import { afterBytes, type Bytes, compareBytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects, StoreClear, StoreWrite } from "../../src/kernel/effect.js";
-import { invariant } from "../../src/kernel/invariant.js";
-import { requesters } from "../../src/ledger/reshape.js";
-import type { Shape } from "../../src/protocol/peer.js";
-import { partitionSplitRemedy, splitKeyBefore, splitsPartitions } from "../../src/table/split-key.js";
-import type { Position } from "../../src/table/table.js";
-import { hashBytes } from "../../src/table/tenant.js";
+import type { Shape } from "../../src/api/protocol/peer.js";
+import { limits } from "../../src/base/config/limits.js";
+import { afterBytes, type Bytes, compareBytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects, StoreClear, StoreWrite } from "../../src/base/kernel/effect.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
+import { requesters } from "../../src/control/ledger/reshape.js";
+import { documentStart, positionOfRowKey } from "../../src/data/fragment/layout.js";
+import { isLockEntry } from "../../src/data/fragment/lock-entry.js";
+import { type FragmentRecord, noChanges } from "../../src/data/fragment/record.js";
+import { isCompleteReplica, type Replica } from "../../src/data/fragment/replica.js";
+import { noRequests } from "../../src/data/fragment/request-set.js";
+import { absorbReplica, mergeLsn, readReplica, rightOf, splitReplica } from "../../src/data/fragment/reshape.js";
+import type { ReadPlan } from "../../src/data/fragment/store.js";
+import { keepsAll } from "../../src/data/fragment/window.js";
+import { partitionSplitRemedy, splitKeyBefore, splitsPartitions } from "../../src/data/table/split-key.js";
+import type { Position } from "../../src/data/table/table.js";
+import { hashBytes } from "../../src/data/table/tenant.js";
 import type { SplitCount } from "./components.js";
 import { submitMark } from "./control-records.js";
 import { isStoreExhausted } from "./disk-space.js";

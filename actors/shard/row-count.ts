@@ -1,10 +1,10 @@
 // Keeps a count of rows and bytes correct while the rows that were already counted keep changing.
 
-import { rowKey, rowValueBytes } from "../../src/fragment/layout.js";
-import { contains } from "../../src/fragment/range.js";
-import type { RowChange } from "../../src/fragment/record.js";
-import { byteText } from "../../src/kernel/bytes.js";
-import type { PositionRange } from "../../src/table/table.js";
+import { byteText } from "../../src/base/kernel/bytes.js";
+import { rowKey, rowValueBytes } from "../../src/data/fragment/layout.js";
+import { contains } from "../../src/data/fragment/range.js";
+import type { RowChange } from "../../src/data/fragment/record.js";
+import type { PositionRange } from "../../src/data/table/table.js";
 import type { ShardState } from "./state.js";
 
 /** Adds the effect of the changes within `counted` to `count`. The store must not contain them yet. */

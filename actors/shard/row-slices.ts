@@ -1,12 +1,12 @@
 // Reads a replica's rows in slices that are bounded in rows and in bytes.
 
-import { limits } from "../../src/config/limits.js";
-import { positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
-import { spanOf, walk } from "../../src/fragment/store.js";
-import { afterBytes, type Bytes } from "../../src/kernel/bytes.js";
-import type { StoreSpan } from "../../src/kernel/effect.js";
-import type { Budget } from "../../src/query/budget.js";
-import type { Position } from "../../src/table/table.js";
+import { limits } from "../../src/base/config/limits.js";
+import { afterBytes, type Bytes } from "../../src/base/kernel/bytes.js";
+import type { StoreSpan } from "../../src/base/kernel/effect.js";
+import { positionOfRowKey, rowRange } from "../../src/data/fragment/layout.js";
+import { spanOf, walk } from "../../src/data/fragment/store.js";
+import type { Budget } from "../../src/data/query/budget.js";
+import type { Position } from "../../src/data/table/table.js";
 import type { ShardState } from "./state.js";
 
 /** How many rows of mean size fill a slice. This bounds loads by key, whose sizes are unknown beforehand. */

@@ -4,7 +4,7 @@
 // - Slices go alternately to the scan that has waited longest, so that short scans finish quickly, and to the one that
 //   started first, so that under overload some scans finish instead of all missing their deadlines.
 
-import type { ActorId, Effect, Effects } from "../../src/kernel/effect.js";
+import type { ActorId, Effect, Effects } from "../../src/base/kernel/effect.js";
 import { shardTuning } from "./tuning.js";
 
 const { maxTurns } = shardTuning.scans;

@@ -1,19 +1,19 @@
 // Executes one slice of a scan or aggregate. `read.ts` decides whether and when it runs.
 
-import { limits } from "../../src/config/limits.js";
-import { documentStart, positionOfRowKey, readRow, rowRange } from "../../src/fragment/layout.js";
-import { isLiveRow } from "../../src/fragment/lock-entry.js";
-import { projectBytes } from "../../src/fragment/project-row.js";
-import { type ReadPlan, walk } from "../../src/fragment/store.js";
-import { afterBytes, type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { examineWork } from "../../src/load/work.js";
-import { addRow, encodeGroups, type Groups } from "../../src/query/aggregate.js";
-import { type OpResult, type ScanOp, scanRowBytes } from "../../src/query/exec.js";
-import { usesKey } from "../../src/query/grouping.js";
-import { createProjection } from "../../src/query/projection.js";
-import { keyOfPosition } from "../../src/table/key.js";
-import type { Position, PositionRange } from "../../src/table/table.js";
+import { limits } from "../../src/base/config/limits.js";
+import { afterBytes, type Bytes, emptyBytes } from "../../src/base/kernel/bytes.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { documentStart, positionOfRowKey, readRow, rowRange } from "../../src/data/fragment/layout.js";
+import { isLiveRow } from "../../src/data/fragment/lock-entry.js";
+import { projectBytes } from "../../src/data/fragment/project-row.js";
+import { type ReadPlan, walk } from "../../src/data/fragment/store.js";
+import { addRow, encodeGroups, type Groups } from "../../src/data/query/aggregate.js";
+import { type OpResult, type ScanOp, scanRowBytes } from "../../src/data/query/exec.js";
+import { usesKey } from "../../src/data/query/grouping.js";
+import { createProjection } from "../../src/data/query/projection.js";
+import { keyOfPosition } from "../../src/data/table/key.js";
+import type { Position, PositionRange } from "../../src/data/table/table.js";
+import { examineWork } from "../../src/prediction/load/work.js";
 import { indexedRows, weighIndex } from "./indexed-read.js";
 import type { SliceJob } from "./jobs.js";
 import { orderedPlan, orderedSlice } from "./ordered-read.js";

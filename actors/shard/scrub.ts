@@ -2,10 +2,10 @@
 // Scrubbing only reports them: replicas have applied those records, new replicas can copy from them, and a checkpoint
 // lets the log be trimmed past the damage.
 
-import { decodeRecord, lsnBefore } from "../../src/fragment/record.js";
-import { type Bytes, sameBytes } from "../../src/kernel/bytes.js";
-import type { Effects, LogRecord, ReadOutcome } from "../../src/kernel/effect.js";
-import { streamSeqOf } from "../../src/names/log-segments.js";
+import { type Bytes, sameBytes } from "../../src/base/kernel/bytes.js";
+import type { Effects, LogRecord, ReadOutcome } from "../../src/base/kernel/effect.js";
+import { streamSeqOf } from "../../src/base/names/log-segments.js";
+import { decodeRecord, lsnBefore } from "../../src/data/fragment/record.js";
 import type { ScrubRun } from "./check-runs.js";
 import { promote } from "./promote.js";
 import type { ShardReport, ShardState, SharedState } from "./state.js";

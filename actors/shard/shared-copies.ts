@@ -1,14 +1,14 @@
 // The part of a node's shared state that copies and index builds use.
 // What is stored is read on first use and then kept in memory, because one step may change it several times.
 
-import { type ParkedRange, parkedWrite, prefixOfParked, readParked } from "../../src/fragment/parked.js";
-import { coalesce } from "../../src/fragment/range.js";
-import type { Store } from "../../src/fragment/store.js";
-import type { StoreWrite } from "../../src/kernel/effect.js";
-import type { KeySorter } from "../../src/kernel/key-sorter.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import type { Position, PositionRange } from "../../src/table/table.js";
-import { ChangeHistory } from "../../src/tracking/change-history.js";
+import type { StoreWrite } from "../../src/base/kernel/effect.js";
+import type { KeySorter } from "../../src/base/kernel/key-sorter.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
+import { type ParkedRange, parkedWrite, prefixOfParked, readParked } from "../../src/data/fragment/parked.js";
+import { coalesce } from "../../src/data/fragment/range.js";
+import type { Store } from "../../src/data/fragment/store.js";
+import type { Position, PositionRange } from "../../src/data/table/table.js";
+import { ChangeHistory } from "../../src/replication/tracking/change-history.js";
 
 export interface SharedCopyState {
   /** Rows that this process has read for copies, catch-ups and digests. */

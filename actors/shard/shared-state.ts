@@ -1,11 +1,11 @@
 // Creates and accesses the state that a node shares with its shards.
 
-import { RateLimiter } from "../../src/flow/rate-limiter.js";
-import { tablePrefix } from "../../src/fragment/layout.js";
-import type { Indexes } from "../../src/indexes/entries.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import { Budget } from "../../src/query/budget.js";
-import { QuotaMeter } from "../../src/quota/meter.js";
+import { RateLimiter } from "../../src/base/flow/rate-limiter.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { QuotaMeter } from "../../src/control/quota/meter.js";
+import { tablePrefix } from "../../src/data/fragment/layout.js";
+import type { Indexes } from "../../src/data/indexes/entries.js";
+import { Budget } from "../../src/data/query/budget.js";
 import { createPacers } from "./pacer.js";
 import { ScanScheduler } from "./scan-scheduler.js";
 import type { ShardState, SharedState } from "./state.js";

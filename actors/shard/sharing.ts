@@ -7,12 +7,12 @@
 // - A primary uses the shared subject only while it may serve strong reads, so that it does not race with a successor's
 //   barrier.
 
-import { encodeRecord, type RecordBody, recordSize, withHash } from "../../src/fragment/record.js";
-import { emptyBytes } from "../../src/kernel/bytes.js";
-import { type Effects, none } from "../../src/kernel/effect.js";
-import { allSets } from "../../src/log/replica-set.js";
-import { released } from "../../src/log/shared-message.js";
-import { largestSharedRecordBytes, type SharedWriter } from "../../src/log/shared-writer.js";
+import { emptyBytes } from "../../src/base/kernel/bytes.js";
+import { type Effects, none } from "../../src/base/kernel/effect.js";
+import { encodeRecord, type RecordBody, recordSize, withHash } from "../../src/data/fragment/record.js";
+import { allSets } from "../../src/replication/log/replica-set.js";
+import { released } from "../../src/replication/log/shared-message.js";
+import { largestSharedRecordBytes, type SharedWriter } from "../../src/replication/log/shared-writer.js";
 import { checkOutgoing } from "./invariants.js";
 import type { Flight } from "./jobs.js";
 import { mayRead } from "./read.js";

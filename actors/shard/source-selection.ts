@@ -4,9 +4,9 @@
 // - Peers that time out are used only if there is no other source.
 // - CPU use is compared in tenths of a core. Ties go to followers, because the primary also handles writes.
 
-import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
-import { type NodeId, subjects } from "../../src/names/subjects.js";
-import type { PeerRequest } from "../../src/protocol/peer.js";
+import type { PeerRequest } from "../../src/api/protocol/peer.js";
+import type { AskOutcome, Effect, Effects, Ticket } from "../../src/base/kernel/effect.js";
+import { type NodeId, subjects } from "../../src/base/names/subjects.js";
 import type { SourceSearch } from "./copy-runs.js";
 import { readPeerAnswer } from "./peer-answer.js";
 import type { ShardState } from "./state.js";

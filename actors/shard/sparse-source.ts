@@ -3,21 +3,21 @@
 //   stale.
 // - A range reply states the range that it covers. Rows that it omits within that range do not exist.
 
-import { entriesWithin } from "../../src/fragment/copy-rate.js";
-import { documentStart, positionOfRowKey, rowKey, rowRange } from "../../src/fragment/layout.js";
-import { isLockEntry, lockRangeOfRow, parseLockPosition } from "../../src/fragment/lock-entry.js";
-import { maxPageBytes, maxPayloadBytes } from "../../src/fragment/message-sizes.js";
-import { contains, intersect } from "../../src/fragment/range.js";
-import { isCompleteReplica } from "../../src/fragment/replica.js";
-import { type ReadPlan, type StoreEntry, spanOf } from "../../src/fragment/store.js";
-import { readWindow, windowKeysAfter } from "../../src/fragment/window-transfer.js";
-import { afterBytes, type Bytes, joinBytes, sameBytes } from "../../src/kernel/bytes.js";
-import type { Effects, ReplyTo } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import type { PeerAnswer, PeerRequest, PulledRows, PullRange, WindowSlice } from "../../src/protocol/peer.js";
-import { maxSteps } from "../../src/query/budget.js";
-import type { Position, PositionRange } from "../../src/table/table.js";
+import type { PeerAnswer, PeerRequest, PulledRows, PullRange, WindowSlice } from "../../src/api/protocol/peer.js";
+import { afterBytes, type Bytes, joinBytes, sameBytes } from "../../src/base/kernel/bytes.js";
+import type { Effects, ReplyTo } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import { entriesWithin } from "../../src/data/fragment/copy-rate.js";
+import { documentStart, positionOfRowKey, rowKey, rowRange } from "../../src/data/fragment/layout.js";
+import { isLockEntry, lockRangeOfRow, parseLockPosition } from "../../src/data/fragment/lock-entry.js";
+import { maxPageBytes, maxPayloadBytes } from "../../src/data/fragment/message-sizes.js";
+import { contains, intersect } from "../../src/data/fragment/range.js";
+import { isCompleteReplica } from "../../src/data/fragment/replica.js";
+import { type ReadPlan, type StoreEntry, spanOf } from "../../src/data/fragment/store.js";
+import { readWindow, windowKeysAfter } from "../../src/data/fragment/window-transfer.js";
+import { maxSteps } from "../../src/data/query/budget.js";
+import type { Position, PositionRange } from "../../src/data/table/table.js";
 import { replicaIncomplete, wrongFragment } from "./answer.js";
 import { rowIndexingSteps } from "./indexes.js";
 import { armLoopLag, loopLagOf } from "./loop-lag.js";

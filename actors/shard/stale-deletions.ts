@@ -2,13 +2,13 @@
 // Other replicas may have applied such a deletion already, so skipping it would make the replicas differ. It is applied
 // only to an expired row from before the split: a row that the new owner has written since is never touched.
 
-import { expiryOf } from "../../src/fragment/expiry.js";
-import { readRow, rowKey } from "../../src/fragment/layout.js";
-import { contains } from "../../src/fragment/range.js";
-import { type FragmentRecord, versionOf } from "../../src/fragment/record.js";
-import type { Replica } from "../../src/fragment/replica.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import type { Position } from "../../src/table/table.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { expiryOf } from "../../src/data/fragment/expiry.js";
+import { readRow, rowKey } from "../../src/data/fragment/layout.js";
+import { contains } from "../../src/data/fragment/range.js";
+import { type FragmentRecord, versionOf } from "../../src/data/fragment/record.js";
+import type { Replica } from "../../src/data/fragment/replica.js";
+import type { Position } from "../../src/data/table/table.js";
 import type { ShardReport, ShardState } from "./state.js";
 import { timeMs } from "./time.js";
 

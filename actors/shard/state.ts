@@ -1,17 +1,13 @@
 // Types for the state, modes and messages of a shard, the actor for one replica of a fragment.
 // Its node sends it ledger changes (`assign`), log records (`record`) and requests (`exec`).
 
-import type { Timing } from "../../src/config/limits.js";
-import type { RateLimiter } from "../../src/flow/rate-limiter.js";
-import type { CopyBounds } from "../../src/fragment/copy-rate.js";
-import type { RecordKind } from "../../src/fragment/record.js";
-import type { Replica } from "../../src/fragment/replica.js";
-import type { Store } from "../../src/fragment/store.js";
-import type { RequestWindow } from "../../src/fragment/window.js";
-import type { Indexes } from "../../src/indexes/entries.js";
-import type { Appender } from "../../src/kernel/appender.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { ClusterClock } from "../../src/kernel/cluster-clock.js";
+import type { ReplicaStatus } from "../../src/api/protocol/control.js";
+import type { PeerRequest, ReplicaPosition } from "../../src/api/protocol/peer.js";
+import type { Timing } from "../../src/base/config/limits.js";
+import type { RateLimiter } from "../../src/base/flow/rate-limiter.js";
+import type { Appender } from "../../src/base/kernel/appender.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { ClusterClock } from "../../src/base/kernel/cluster-clock.js";
 import type {
   ActorId,
   Effect,
@@ -21,27 +17,31 @@ import type {
   ReplyTo,
   Ticket,
   WorldMessage,
-} from "../../src/kernel/effect.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
-import type { Incident } from "../../src/ledger/event.js";
-import type { LogHistory } from "../../src/ledger/log-history.js";
-import type { AbsorbedFragment, Base, Split } from "../../src/ledger/reshape.js";
-import type { KeyLoad } from "../../src/load/keys.js";
-import type { Mix } from "../../src/load/mix.js";
-import type { MovePacer } from "../../src/load/move-pacer.js";
-import type { FindShared, FragmentReader } from "../../src/log/fragment-reader.js";
-import type { SequenceSearch } from "../../src/log/sequence-search.js";
-import type { SharedFound } from "../../src/log/shared-reader.js";
-import type { SharedAppended, SharedWriter } from "../../src/log/shared-writer.js";
-import type { LogLocation } from "../../src/names/log-segments.js";
-import type { FragmentId, NodeId } from "../../src/names/subjects.js";
-import type { ReplicaStatus } from "../../src/protocol/control.js";
-import type { PeerRequest, ReplicaPosition } from "../../src/protocol/peer.js";
-import type { Budget } from "../../src/query/budget.js";
-import type { Op, OpResult } from "../../src/query/exec.js";
-import type { QuotaMeter } from "../../src/quota/meter.js";
-import type { IndexDef, TableDef } from "../../src/table/table.js";
+} from "../../src/base/kernel/effect.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
+import type { LogLocation } from "../../src/base/names/log-segments.js";
+import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
+import type { Incident } from "../../src/control/ledger/event.js";
+import type { LogHistory } from "../../src/control/ledger/log-history.js";
+import type { AbsorbedFragment, Base, Split } from "../../src/control/ledger/reshape.js";
+import type { QuotaMeter } from "../../src/control/quota/meter.js";
+import type { CopyBounds } from "../../src/data/fragment/copy-rate.js";
+import type { RecordKind } from "../../src/data/fragment/record.js";
+import type { Replica } from "../../src/data/fragment/replica.js";
+import type { Store } from "../../src/data/fragment/store.js";
+import type { RequestWindow } from "../../src/data/fragment/window.js";
+import type { Indexes } from "../../src/data/indexes/entries.js";
+import type { Budget } from "../../src/data/query/budget.js";
+import type { Op, OpResult } from "../../src/data/query/exec.js";
+import type { IndexDef, TableDef } from "../../src/data/table/table.js";
+import type { KeyLoad } from "../../src/prediction/load/keys.js";
+import type { Mix } from "../../src/prediction/load/mix.js";
+import type { MovePacer } from "../../src/prediction/load/move-pacer.js";
+import type { FindShared, FragmentReader } from "../../src/replication/log/fragment-reader.js";
+import type { SequenceSearch } from "../../src/replication/log/sequence-search.js";
+import type { SharedFound } from "../../src/replication/log/shared-reader.js";
+import type { SharedAppended, SharedWriter } from "../../src/replication/log/shared-writer.js";
 import type { ClaimTurns } from "./claim-runs.js";
 import type { Components } from "./components.js";
 import type { AttachRun, CopyRun, SourceSearch } from "./copy-runs.js";

@@ -1,13 +1,13 @@
 // Reports a replica's state, progress and incidents to its node.
 
-import { limits } from "../../src/config/limits.js";
-import { tablePrefix } from "../../src/fragment/layout.js";
-import { isCompleteReplica, isConsistent, isSparse, type Replica } from "../../src/fragment/replica.js";
-import { type Incident, type IncidentKind, maxNoteLength } from "../../src/ledger/incidents.js";
-import { type NodeId, partitionOfFragment } from "../../src/names/subjects.js";
-import type { ReplicaStatus } from "../../src/protocol/control.js";
-import type { CopyProgress } from "../../src/protocol/fields.js";
-import type { ReplicaPosition } from "../../src/protocol/peer.js";
+import type { ReplicaStatus } from "../../src/api/protocol/control.js";
+import type { CopyProgress } from "../../src/api/protocol/fields.js";
+import type { ReplicaPosition } from "../../src/api/protocol/peer.js";
+import { limits } from "../../src/base/config/limits.js";
+import { type NodeId, partitionOfFragment } from "../../src/base/names/subjects.js";
+import { type Incident, type IncidentKind, maxNoteLength } from "../../src/control/ledger/incidents.js";
+import { tablePrefix } from "../../src/data/fragment/layout.js";
+import { isCompleteReplica, isConsistent, isSparse, type Replica } from "../../src/data/fragment/replica.js";
 import type { CopyRun } from "./copy-runs.js";
 import { indexStatus } from "./index-status.js";
 import { redirectStatus } from "./log-move.js";

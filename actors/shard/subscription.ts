@@ -2,8 +2,8 @@
 // records: reading them one by one would cost an overloaded node several times as much, and they would still be
 // delivered. Clock skew against NATS can only change how a follower catches up, or make it wait as long as the skew.
 
-import type { Context } from "../../src/kernel/context.js";
-import type { LogRecord } from "../../src/kernel/effect.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { LogRecord } from "../../src/base/kernel/effect.js";
 import type { ShardState, SharedState } from "./state.js";
 import { shardTuning } from "./tuning.js";
 

@@ -1,10 +1,10 @@
 // A shard's part in draining the transactions of a table that is about to be dropped (`router/transactions/drain.ts`).
 
-import { documentStart, rowKey } from "../../src/fragment/layout.js";
-import { decodeLockEntry } from "../../src/fragment/lock-entry.js";
-import { isSparse } from "../../src/fragment/replica.js";
-import type { RowRef } from "../../src/query/phase.js";
-import type { TableDef } from "../../src/table/table.js";
+import { documentStart, rowKey } from "../../src/data/fragment/layout.js";
+import { decodeLockEntry } from "../../src/data/fragment/lock-entry.js";
+import { isSparse } from "../../src/data/fragment/replica.js";
+import type { RowRef } from "../../src/data/query/phase.js";
+import type { TableDef } from "../../src/data/table/table.js";
 import type { ShardState } from "./state.js";
 
 export type TableRef = Pick<TableDef, "name" | "id">;

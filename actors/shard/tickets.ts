@@ -1,8 +1,8 @@
 // Records the purpose of each outstanding request, by which `replies.ts` selects the handler of its reply.
 // The runtime answers every request, if only with a timeout, so entries do not accumulate.
 
-import type { Ticket } from "../../src/kernel/effect.js";
-import type { Tickets } from "../../src/kernel/tickets.js";
+import type { Ticket } from "../../src/base/kernel/effect.js";
+import type { Tickets } from "../../src/base/kernel/tickets.js";
 
 export type ReadPurpose = "confirmAppend" | "watch" | "scrub" | "logEnd" | "logStart" | "copyResume" | "catchUp";
 export type AskPurpose =

@@ -1,9 +1,9 @@
 // The clock by which rows expire: cluster time, as the node received it from the leader.
 
-import type { RowTime } from "../../src/fragment/step.js";
-import { reindexingSteps } from "../../src/indexes/entries.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import type { Budget } from "../../src/query/budget.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import type { RowTime } from "../../src/data/fragment/step.js";
+import { reindexingSteps } from "../../src/data/indexes/entries.js";
+import type { Budget } from "../../src/data/query/budget.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
 import { shardTuning } from "./tuning.js";

@@ -1,6 +1,6 @@
 // A shard's timers. Their handlers are in `replies.ts`.
 
-import type { Effect } from "../../src/kernel/effect.js";
+import type { Effect } from "../../src/base/kernel/effect.js";
 
 export type Timer =
   | "append"

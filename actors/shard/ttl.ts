@@ -2,17 +2,17 @@
 // in batches and logs a bounded number of ordinary deletions per record. A flag in the store marks tables that have
 // rows with a TTL, so that other tables are never scanned.
 
-import { limits } from "../../src/config/limits.js";
-import { expiryOf } from "../../src/fragment/expiry.js";
-import { documentStart, hasExpiryKey, isRowKey, rowKey } from "../../src/fragment/layout.js";
-import { isLockEntry } from "../../src/fragment/lock-entry.js";
-import { isSparse } from "../../src/fragment/replica.js";
-import { RowWrite } from "../../src/fragment/row-write.js";
-import type { ReadPlan } from "../../src/fragment/store.js";
-import { emptyBytes } from "../../src/kernel/bytes.js";
-import type { Context } from "../../src/kernel/context.js";
-import { type Effects, none, type StoreWrite } from "../../src/kernel/effect.js";
-import type { Position } from "../../src/table/table.js";
+import { limits } from "../../src/base/config/limits.js";
+import { emptyBytes } from "../../src/base/kernel/bytes.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import { type Effects, none, type StoreWrite } from "../../src/base/kernel/effect.js";
+import { expiryOf } from "../../src/data/fragment/expiry.js";
+import { documentStart, hasExpiryKey, isRowKey, rowKey } from "../../src/data/fragment/layout.js";
+import { isLockEntry } from "../../src/data/fragment/lock-entry.js";
+import { isSparse } from "../../src/data/fragment/replica.js";
+import { RowWrite } from "../../src/data/fragment/row-write.js";
+import type { ReadPlan } from "../../src/data/fragment/store.js";
+import type { Position } from "../../src/data/table/table.js";
 import { isDiskFull } from "./disk-space.js";
 import { noteLocks } from "./locks.js";
 import { sliceFrom, walkSlice } from "./row-slices.js";

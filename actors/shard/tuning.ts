@@ -1,4 +1,4 @@
-// The tuning values of a shard, by subsystem. Limits that users can observe are in `src/config/limits.ts`.
+// The tuning values of a shard, by subsystem. Limits that users can observe are in `src/base/config/limits.ts`.
 
 export const shardTuning = {
   reads: {

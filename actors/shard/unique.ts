@@ -4,23 +4,23 @@
 // - Only the primary reports a duplicate: a follower may still have rows that were changed before the index was
 //   created.
 
-import type { RowRule } from "../../src/fragment/batch.js";
-import { hasAllEntries, rewindCoverage } from "../../src/fragment/index-coverage.js";
-import { documentStart, isRowKey, positionOfRowKey, rowKey } from "../../src/fragment/layout.js";
-import type { RowChange } from "../../src/fragment/record.js";
-import { isSparse } from "../../src/fragment/replica.js";
-import type { ReadPlan } from "../../src/fragment/store.js";
-import type { Indexes } from "../../src/indexes/entries.js";
-import { createUniqueCheck, type UniqueCheck, type UniqueViolation } from "../../src/indexes/unique.js";
-import { partBytes } from "../../src/indexes/value-key.js";
-import { type Bytes, compareBytes } from "../../src/kernel/bytes.js";
-import type { StoreWrite } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { Budget, costlyRequest } from "../../src/query/budget.js";
-import { duplicateRows, uniqueViolation } from "../../src/query/claims.js";
-import { pathText } from "../../src/query/path.js";
-import { boundText } from "../../src/table/key.js";
-import type { IndexDef, Position } from "../../src/table/table.js";
+import { type Bytes, compareBytes } from "../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import type { RowRule } from "../../src/data/fragment/batch.js";
+import { hasAllEntries, rewindCoverage } from "../../src/data/fragment/index-coverage.js";
+import { documentStart, isRowKey, positionOfRowKey, rowKey } from "../../src/data/fragment/layout.js";
+import type { RowChange } from "../../src/data/fragment/record.js";
+import { isSparse } from "../../src/data/fragment/replica.js";
+import type { ReadPlan } from "../../src/data/fragment/store.js";
+import type { Indexes } from "../../src/data/indexes/entries.js";
+import { createUniqueCheck, type UniqueCheck, type UniqueViolation } from "../../src/data/indexes/unique.js";
+import { partBytes } from "../../src/data/indexes/value-key.js";
+import { Budget, costlyRequest } from "../../src/data/query/budget.js";
+import { duplicateRows, uniqueViolation } from "../../src/data/query/claims.js";
+import { pathText } from "../../src/data/query/path.js";
+import { boundText } from "../../src/data/table/key.js";
+import type { IndexDef, Position } from "../../src/data/table/table.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";
 import { timeMs } from "./time.js";

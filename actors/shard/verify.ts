@@ -5,15 +5,15 @@
 // - Replicas that time out are left out of the result.
 // - A move compares only its source and destination (see `digest.ts`), unless they have differed.
 
-import { maxDifferences, narrow, startSearch } from "../../src/fragment/digest.js";
-import type { FragmentRecord } from "../../src/fragment/record.js";
-import { emptyBytes } from "../../src/kernel/bytes.js";
-import type { AskOutcome, Effect, Effects, Ticket } from "../../src/kernel/effect.js";
-import { type NodeId, subjects } from "../../src/names/subjects.js";
-import type { Verified } from "../../src/protocol/fields.js";
-import type { Damage, DigestAnswer, PeerRequest } from "../../src/protocol/peer.js";
-import { boundText } from "../../src/table/key.js";
-import type { PositionRange } from "../../src/table/table.js";
+import type { Verified } from "../../src/api/protocol/fields.js";
+import type { Damage, DigestAnswer, PeerRequest } from "../../src/api/protocol/peer.js";
+import { emptyBytes } from "../../src/base/kernel/bytes.js";
+import type { AskOutcome, Effect, Effects, Ticket } from "../../src/base/kernel/effect.js";
+import { type NodeId, subjects } from "../../src/base/names/subjects.js";
+import { maxDifferences, narrow, startSearch } from "../../src/data/fragment/digest.js";
+import type { FragmentRecord } from "../../src/data/fragment/record.js";
+import { boundText } from "../../src/data/table/key.js";
+import type { PositionRange } from "../../src/data/table/table.js";
 import type { Comparison, DigestSearch, PeerDigest } from "./check-runs.js";
 import { digestTimeoutMs } from "./digest.js";
 import { readPeerAnswer } from "./peer-answer.js";

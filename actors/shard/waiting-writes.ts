@@ -1,14 +1,14 @@
 // Defers writes that wait for the disk, missing rows, locks or reservations to a later record.
 
-import { supports } from "../../src/config/versions.js";
-import type { Batch } from "../../src/fragment/batch.js";
-import { isSparse } from "../../src/fragment/replica.js";
-import { replyFull, returnedBytes } from "../../src/fragment/returned-documents.js";
-import { byteText } from "../../src/kernel/bytes.js";
-import type { Budget } from "../../src/query/budget.js";
-import { ignoreNullClaims } from "../../src/query/claims.js";
-import type { OpResult } from "../../src/query/exec.js";
-import { withSharedClaims } from "../../src/query/shared-claims.js";
+import { supports } from "../../src/base/config/versions.js";
+import { byteText } from "../../src/base/kernel/bytes.js";
+import type { Batch } from "../../src/data/fragment/batch.js";
+import { isSparse } from "../../src/data/fragment/replica.js";
+import { replyFull, returnedBytes } from "../../src/data/fragment/returned-documents.js";
+import type { Budget } from "../../src/data/query/budget.js";
+import { ignoreNullClaims } from "../../src/data/query/claims.js";
+import type { OpResult } from "../../src/data/query/exec.js";
+import { withSharedClaims } from "../../src/data/query/shared-claims.js";
 import { earlierRejection, rememberRejection } from "./costly-rejections.js";
 import type { WriteJob } from "./jobs.js";
 import { lacksAny } from "./pull.js";

@@ -1,14 +1,14 @@
 // Plans the reads behind a write: its rows and their lock entries, the replies to earlier attempts, and unique checks.
 
-import { readRow, rowKey } from "../../src/fragment/layout.js";
-import { lockPosition } from "../../src/fragment/lock-entry.js";
-import type { RowChange } from "../../src/fragment/record.js";
-import { receiptKey } from "../../src/fragment/request-set.js";
-import { executeStep, type Stored } from "../../src/fragment/step.js";
-import type { ReadPlan } from "../../src/fragment/store.js";
-import { byteText } from "../../src/kernel/bytes.js";
-import { Budget } from "../../src/query/budget.js";
-import type { Position } from "../../src/table/table.js";
+import { byteText } from "../../src/base/kernel/bytes.js";
+import { readRow, rowKey } from "../../src/data/fragment/layout.js";
+import { lockPosition } from "../../src/data/fragment/lock-entry.js";
+import type { RowChange } from "../../src/data/fragment/record.js";
+import { receiptKey } from "../../src/data/fragment/request-set.js";
+import { executeStep, type Stored } from "../../src/data/fragment/step.js";
+import type { ReadPlan } from "../../src/data/fragment/store.js";
+import { Budget } from "../../src/data/query/budget.js";
+import type { Position } from "../../src/data/table/table.js";
 import type { WriteJob } from "./jobs.js";
 import { indexesOf } from "./shared-state.js";
 import type { ShardState } from "./state.js";

@@ -5,9 +5,9 @@
 // - A follower that is catching up faster than the primary writes limits nothing.
 // - Neither does one that has stopped: a failed replica must not make the fragment unavailable.
 
-import { limits } from "../../src/config/limits.js";
-import { type Rate, RateLimiter } from "../../src/flow/rate-limiter.js";
-import type { NodeId } from "../../src/names/subjects.js";
+import { limits } from "../../src/base/config/limits.js";
+import { type Rate, RateLimiter } from "../../src/base/flow/rate-limiter.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
 
 const targetMs = 8000;
 const targetBytes = 16 * 1024 * 1024;

@@ -3,18 +3,18 @@
 // - A rejection without an append requires the right to serve strong reads, since a deposed primary has stale rows.
 // - A write waits for rows that are not cached or not copied yet. Only later writes to the same rows wait behind it.
 
-import { limits } from "../../src/config/limits.js";
-import { supports } from "../../src/config/versions.js";
-import { type Batch, createBatch } from "../../src/fragment/batch.js";
-import { resolvesTransaction } from "../../src/fragment/participant.js";
-import { contains } from "../../src/fragment/range.js";
-import type { FragmentRecord } from "../../src/fragment/record.js";
-import type { Context } from "../../src/kernel/context.js";
-import type { Effects } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { Budget } from "../../src/query/budget.js";
-import { checkPosition } from "../../src/table/key.js";
-import { type SchemaCheck, schemaCheckOf } from "../../src/validation/table-schema.js";
+import { limits } from "../../src/base/config/limits.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Context } from "../../src/base/kernel/context.js";
+import type { Effects } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { type Batch, createBatch } from "../../src/data/fragment/batch.js";
+import { resolvesTransaction } from "../../src/data/fragment/participant.js";
+import { contains } from "../../src/data/fragment/range.js";
+import type { FragmentRecord } from "../../src/data/fragment/record.js";
+import { Budget } from "../../src/data/query/budget.js";
+import { checkPosition } from "../../src/data/table/key.js";
+import { type SchemaCheck, schemaCheckOf } from "../../src/data/validation/table-schema.js";
 import {
   deadlinePassed,
   lockTimeoutMs,

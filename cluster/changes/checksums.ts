@@ -2,7 +2,7 @@
 // publisher deletes it, so each one has a checksum. The publisher's replay then finds the change missing, and repeats it.
 
 import type { MsgHdrs, StoredMsg } from "nats";
-import { changeSubjects } from "../../src/protocol/change-subjects.js";
+import { changeSubjects } from "../../src/api/protocol/change-subjects.js";
 import { checksumHeader, checksumOf } from "../runtime/checksum.js";
 
 /** A message that differs between reads was damaged only on its way back. */

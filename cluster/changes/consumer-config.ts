@@ -4,8 +4,8 @@
 // account. This is an allowlist because the server matches field names case-insensitively and keeps adding new ones.
 
 import * as z from "zod";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { fieldsOf } from "../../src/kernel/fields.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
 
 const amount = z.number().min(0);
 /** -1 means unlimited. */

@@ -6,10 +6,10 @@
 // Pulls and acknowledgements go straight to the server.
 
 import type { ConsumerInfo, Msg } from "nats";
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
-import { valueOfJson } from "../../src/kernel/json-text.js";
-import { userOfSession } from "../../src/names/users.js";
-import { changeStreamOf } from "../../src/protocol/change-subjects.js";
+import { changeStreamOf } from "../../src/api/protocol/change-subjects.js";
+import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
+import { userOfSession } from "../../src/base/names/users.js";
 import type { UserInfo } from "../client/index.js";
 import { gatewayPrefix } from "../nats-server/roles.js";
 import { decodeConsumerConfig } from "./consumer-config.js";

@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { createInbox, headers, type JetStreamManager, type MsgRequest, NatsError, nanos, type StreamInfo } from "nats";
-import { changeStreamOf, changeSubjects } from "../../src/protocol/change-subjects.js";
+import { changeStreamOf, changeSubjects } from "../../src/api/protocol/change-subjects.js";
 import { checksumHeader, checksumOf } from "../runtime/checksum.js";
 import type { Connection } from "../runtime/connection.js";
 import { type ChangeStream, labels, type Metadata, type StoredMessage, type StreamMessage } from "./change-stream.js";

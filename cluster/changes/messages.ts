@@ -1,8 +1,8 @@
 // Builds the messages of a publication and finds a row's last one.
 
 import { createHash } from "node:crypto";
-import { changeNote, changeSubject, changeSubjects } from "../../src/protocol/change-subjects.js";
-import { toExactJson, toJson } from "../../src/query/json.js";
+import { changeNote, changeSubject, changeSubjects } from "../../src/api/protocol/change-subjects.js";
+import { toExactJson, toJson } from "../../src/data/query/json.js";
 import type { Change, Key } from "../client/index.js";
 import { bigAsText } from "../runtime/body.js";
 import type { ChangeStream, StreamMessage } from "./change-stream.js";

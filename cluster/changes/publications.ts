@@ -3,10 +3,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { StreamInfo } from "nats";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { publisherUser } from "../../src/names/users.js";
-import { changeStreamOf, changeSubjects } from "../../src/protocol/change-subjects.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
+import { changeStreamOf, changeSubjects } from "../../src/api/protocol/change-subjects.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { publisherUser } from "../../src/base/names/users.js";
 import { type Client, connect, FaultError } from "../client/index.js";
 import type { EngineAccess } from "../nats-server/access.js";
 import type { Boundary } from "../platform/boundary.js";

@@ -7,8 +7,8 @@
 // - Readers cannot slow the publisher down, and the cluster never waits for it.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { changeNote } from "../../src/protocol/change-subjects.js";
-import { toJson } from "../../src/query/json.js";
+import { changeNote } from "../../src/api/protocol/change-subjects.js";
+import { toJson } from "../../src/data/query/json.js";
 import type { Change, Client } from "../client/index.js";
 import { FaultError } from "../platform/fault-error.js";
 import { type ChangeStream, labels, type Metadata, type StreamMessage } from "./change-stream.js";

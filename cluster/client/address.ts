@@ -1,9 +1,9 @@
 // Validates the options of `connect` and converts them to a NATS address.
 
 import { readFile } from "node:fs/promises";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { isTenantUser } from "../../src/names/users.js";
-import { tenantSubjects } from "../../src/tenant/credential.js";
+import { tenantSubjects } from "../../src/api/tenant/credential.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { isTenantUser } from "../../src/base/names/users.js";
 import { readCredentials } from "../runtime/credentials-file.js";
 import type { NatsAddress } from "../runtime/nats-address.js";
 import { addressOfUrl } from "../runtime/nats-url.js";

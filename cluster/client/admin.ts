@@ -1,11 +1,11 @@
 // Typed administrative operations.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { type FieldNames, withOldNames } from "../../src/config/renamed-fields.js";
-import { fault } from "../../src/kernel/fault.js";
-import { subjects } from "../../src/names/subjects.js";
-import { type OperationName, operationOf } from "../../src/protocol/operations.js";
-import type { RecoveryStatus } from "../../src/protocol/recovery-status.js";
+import { type OperationName, operationOf } from "../../src/api/protocol/operations.js";
+import type { RecoveryStatus } from "../../src/api/protocol/recovery-status.js";
+import { type FieldNames, withOldNames } from "../../src/base/config/renamed-fields.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import { afterPartialWork, FaultError } from "../platform/fault-error.js";
 import type { ReportBackupOptions } from "./backup-reports.js";
 import { type CalendarOptions, withDays } from "./calendar.js";

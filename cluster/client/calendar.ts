@@ -1,7 +1,7 @@
 // Types of the calendar of special days, and the conversion of a file's text into a request.
 
-import type { CalendarDays, SpecialDay } from "../../src/calendar/days.js";
-import { fault } from "../../src/kernel/fault.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import type { CalendarDays, SpecialDay } from "../../src/prediction/calendar/days.js";
 import { FaultError } from "../platform/fault-error.js";
 
 export type { SpecialDay };
@@ -30,7 +30,7 @@ export async function withDays(options: CalendarOptions): Promise<CalendarOption
     );
   const [{ clusterRange, readCalendarText }, { daysOf }] = await Promise.all([
     import("../platform/calendar-file.js"),
-    import("../../src/calendar/days.js"),
+    import("../../src/prediction/calendar/days.js"),
   ]);
   const calendar = await readCalendarText(text, rest.timeZone, clusterRange(Date.now()), (what) =>
     process.emitWarning(`calendar: ${what}`, "ForeshardWarning"),

@@ -1,12 +1,12 @@
 // Typed queries for the state of the cluster.
 
-import type { FieldNames } from "../../src/config/renamed-fields.js";
-import type { HealthReport } from "../../src/health/report.js";
-import { withoutAdvice } from "../../src/indexes/explain.js";
-import type { LoadHistory } from "../../src/load/load-history.js";
-import { subjects } from "../../src/names/subjects.js";
-import type { OperationName } from "../../src/protocol/operations.js";
-import { withWarnings } from "../../src/query/list-warnings.js";
+import type { OperationName } from "../../src/api/protocol/operations.js";
+import type { FieldNames } from "../../src/base/config/renamed-fields.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import type { HealthReport } from "../../src/control/health/report.js";
+import { withoutAdvice } from "../../src/data/indexes/explain.js";
+import { withWarnings } from "../../src/data/query/list-warnings.js";
+import type { LoadHistory } from "../../src/prediction/load/load-history.js";
 import type { BackupInfo } from "./backup-reports.js";
 import type { CalendarInfo } from "./calendar.js";
 import { type Call, type Fields, withoutUndefined } from "./call.js";

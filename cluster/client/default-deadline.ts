@@ -1,9 +1,9 @@
 // The deadline that `connect` sets for all calls that have none of their own.
 
-import { limits } from "../../src/config/limits.js";
-import { fault } from "../../src/kernel/fault.js";
-import { subjects } from "../../src/names/subjects.js";
-import { isDeadline } from "../../src/query/request.js";
+import { limits } from "../../src/base/config/limits.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { isDeadline } from "../../src/data/query/request.js";
 import { FaultError } from "../platform/fault-error.js";
 import type { Call, Fields } from "./call.js";
 import { adminTuning } from "./tuning.js";

@@ -2,9 +2,9 @@
 // the client scans the range and deletes the rows itself. It never starts again after rows were deleted, because that
 // would also delete those that have been recreated since. A cancelled call ends only when no delete is in flight.
 
-import { subjects } from "../../src/names/subjects.js";
-import { isRestricted } from "../../src/query/delete-range.js";
-import { decodeRangeFilter } from "../../src/query/tenant-filter.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { isRestricted } from "../../src/data/query/delete-range.js";
+import { decodeRangeFilter } from "../../src/data/query/tenant-filter.js";
 import { afterPartialWork, FaultError } from "../platform/fault-error.js";
 import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.js";
 import { checkOptions, optionRules } from "./options.js";

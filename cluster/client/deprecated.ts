@@ -1,7 +1,7 @@
 // The client library's deprecated names from versions 0.1 and 0.2: types, options and result fields.
 // They keep working, and the old field names are still the ones sent over the network.
 
-import type { FieldNames } from "../../src/config/renamed-fields.js";
+import type { FieldNames } from "../../src/base/config/renamed-fields.js";
 import type {
   AddUserOptions,
   AuditEntry,

@@ -4,7 +4,7 @@
 // The router is built in: operations go directly to the nodes, batched per node and turn of the event loop.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { credentialOf } from "../../src/tenant/credential.js";
+import { credentialOf } from "../../src/api/tenant/credential.js";
 import { FaultError } from "../platform/fault-error.js";
 import { loginTimeoutMs, openConnection } from "../runtime/connection.js";
 import type { NatsAddress } from "../runtime/nats-address.js";
@@ -18,6 +18,8 @@ import { openTenantWorld } from "./tenant-world.js";
 import { createTracedCall } from "./traced-call.js";
 import { connectTuning } from "./tuning.js";
 
+export type { AnnouncedEvent, PlannedLoads, ReshapeInfo, StepLoads } from "../../src/api/protocol/plan-report.js";
+export type { Fault, FaultCode } from "../../src/base/kernel/fault.js";
 export type {
   Bottleneck,
   DiskHealth,
@@ -28,10 +30,8 @@ export type {
   NodeHealth,
   StorageOutlook,
   Symptom,
-} from "../../src/health/report.js";
-export type { Fault, FaultCode } from "../../src/kernel/fault.js";
-export type { LoadHistory } from "../../src/load/load-history.js";
-export type { AnnouncedEvent, PlannedLoads, ReshapeInfo, StepLoads } from "../../src/protocol/plan-report.js";
+} from "../../src/control/health/report.js";
+export type { LoadHistory } from "../../src/prediction/load/load-history.js";
 export { FaultError } from "../platform/fault-error.js";
 export type { ConnectOptions } from "./address.js";
 export { Admin } from "./admin.js";

@@ -1,7 +1,7 @@
 // Compares keys without knowing the key types of their table.
 
-import { toHex } from "../../src/kernel/bytes.js";
-import { parseInstant } from "../../src/table/instant.js";
+import { toHex } from "../../src/base/kernel/bytes.js";
+import { parseInstant } from "../../src/data/table/instant.js";
 import type { Key } from "./table-types.js";
 
 /** Keys with the same text name the same row. */

@@ -1,7 +1,7 @@
 // Reads a sample of rows with the caller's own permissions, to warn of paths that run into lists.
 
-import { listCheckOf } from "../../src/query/list-warnings.js";
-import type { Document } from "../../src/query/query.js";
+import { listCheckOf } from "../../src/data/query/list-warnings.js";
+import type { Document } from "../../src/data/query/query.js";
 import { FaultError } from "../platform/fault-error.js";
 import { type Call, type Fields, withoutUndefined } from "./call.js";
 

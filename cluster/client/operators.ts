@@ -3,9 +3,9 @@
 // That behaviour is kept because applications may rely on it. A process warning is emitted once per operator, and
 // once for all names with dots.
 
-import { quoted } from "../../src/kernel/quoted.js";
-import { exactPathText } from "../../src/query/path.js";
-import { isFields } from "../../src/query/value.js";
+import { quoted } from "../../src/base/kernel/quoted.js";
+import { exactPathText } from "../../src/data/query/path.js";
+import { isFields } from "../../src/data/query/value.js";
 
 /** The equivalent of each operator in `change`. */
 const operators: Readonly<Record<string, string>> = {

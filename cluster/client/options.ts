@@ -1,11 +1,11 @@
 // Checks the options of library calls for mistakes that would be invisible once the request is built: options that are
 // not an object, unknown names, and conditions that are undefined. The router validates the values.
 
-import { limits } from "../../src/config/limits.js";
-import { fault } from "../../src/kernel/fault.js";
-import { isFields } from "../../src/kernel/fields.js";
-import { quoted } from "../../src/kernel/quoted.js";
-import { isName } from "../../src/names/subjects.js";
+import { limits } from "../../src/base/config/limits.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { isFields } from "../../src/base/kernel/fields.js";
+import { quoted } from "../../src/base/kernel/quoted.js";
+import { isName } from "../../src/base/names/subjects.js";
 import { FaultError } from "../platform/fault-error.js";
 import { type Fields, withoutUndefined } from "./call.js";
 import { typeName } from "./snapshot.js";

@@ -1,7 +1,7 @@
 // Reads with `partial`, which lets a scan or aggregate of any size make progress within each request's deadline.
 
-import { limits } from "../../src/config/limits.js";
-import { fault } from "../../src/kernel/fault.js";
+import { limits } from "../../src/base/config/limits.js";
+import { fault } from "../../src/base/kernel/fault.js";
 import { FaultError } from "../platform/fault-error.js";
 import type { Fields } from "./call.js";
 import type { Steps } from "./steps.js";

@@ -1,7 +1,7 @@
 // Types of the planner's status as reported to clients.
 
-import type { ExpectedOverload } from "../../src/health/report.js";
-import type { AnnouncedEvent, PlannedLoads, ReshapeInfo } from "../../src/protocol/plan-report.js";
+import type { AnnouncedEvent, PlannedLoads, ReshapeInfo } from "../../src/api/protocol/plan-report.js";
+import type { ExpectedOverload } from "../../src/control/health/report.js";
 
 export interface PlanAction {
   readonly kind: "handOver" | "moveReplica" | "addReplica" | "removeReplica" | "split" | "merge";

@@ -2,9 +2,9 @@
 // are read, so that other writers wait. The reads are checked as always, so a failed reservation is not an error.
 
 import { inspect } from "node:util";
-import { subjects } from "../../src/names/subjects.js";
-import type { TransactionId } from "../../src/query/phase.js";
-import { maxReservedRanges } from "../../src/query/reservation-phase.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import type { TransactionId } from "../../src/data/query/phase.js";
+import { maxReservedRanges } from "../../src/data/query/reservation-phase.js";
 import { FaultError } from "../platform/fault-error.js";
 import type { Call, Fields } from "./call.js";
 import { keyText } from "./key-text.js";

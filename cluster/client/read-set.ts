@@ -7,10 +7,10 @@
 // reads wait for locks, so this includes transactions that were committed but not yet applied.
 
 import { phantomsOp } from "../../actors/router/queries/phantoms.js";
-import { limits } from "../../src/config/limits.js";
-import { RowsDigest, stampOf } from "../../src/fragment/rows-digest.js";
-import { subjects } from "../../src/names/subjects.js";
-import { checkRangeOp } from "../../src/query/range-check.js";
+import { limits } from "../../src/base/config/limits.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { RowsDigest, stampOf } from "../../src/data/fragment/rows-digest.js";
+import { checkRangeOp } from "../../src/data/query/range-check.js";
 import { type Call, type Fields, withoutUndefined } from "./call.js";
 import { keyText } from "./key-text.js";
 import { Table } from "./table.js";

@@ -5,9 +5,9 @@
 import { faultIn } from "../../actors/router/faults.js";
 import { unansweredDelete } from "../../actors/router/queries/forwarded-steps.js";
 import { timeoutOf } from "../../actors/router/query-subject.js";
-import { limits } from "../../src/config/limits.js";
-import type { AskOutcome } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { AskOutcome } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
 import type { Ask, Fields } from "./call.js";
 import { callTuning } from "./tuning.js";
 

@@ -1,6 +1,6 @@
 // Runs the steps of a schema check or a dry run to their end, and collects the rows that they report.
 
-import { subjects } from "../../src/names/subjects.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import { afterPartialWork } from "../platform/fault-error.js";
 import type { Call, Fields } from "./call.js";
 import { defaultDeadlineOf } from "./default-deadline.js";

@@ -1,10 +1,10 @@
 // Copies logins between clusters: users and tenant keys through a supervisor, and revocations in pages.
 // Invariant: revocations are imported before the keys that make the revoked credentials verifiable.
 
-import { fault } from "../../src/kernel/fault.js";
-import { fieldsOf } from "../../src/kernel/fields.js";
-import { revocationsPerImport } from "../../src/ledger/revocations.js";
-import { decodeBody, type OperationName } from "../../src/protocol/operations.js";
+import { decodeBody, type OperationName } from "../../src/api/protocol/operations.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
+import { revocationsPerImport } from "../../src/control/ledger/revocations.js";
 import { FaultError } from "../platform/fault-error.js";
 import type { Fields } from "./call.js";
 

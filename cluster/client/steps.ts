@@ -3,7 +3,7 @@
 // operation therefore fails as promptly as a single request, and a long one outlasts a failover.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { limits } from "../../src/config/limits.js";
+import { limits } from "../../src/base/config/limits.js";
 import { FaultError } from "../platform/fault-error.js";
 import type { Fields } from "./call.js";
 import { badRequest } from "./options.js";

@@ -1,6 +1,6 @@
 // Option and result types of table operations.
 
-import type { KeyValue } from "../../src/table/table.js";
+import type { KeyValue } from "../../src/data/table/table.js";
 import type { Fields } from "./call.js";
 
 /** `"a"`, or `["a", "b"]` in a table with a sort key. A key that is one tuple must be nested: `[["x", 1]]`. */

@@ -2,7 +2,7 @@
 // The document type is not verified at run time; the cluster checks only structure and limits.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { limits } from "../../src/config/limits.js";
+import { limits } from "../../src/base/config/limits.js";
 import { FaultError, notRepeatable } from "../platform/fault-error.js";
 import type { GroupOf } from "./aggregate-types.js";
 import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.js";

@@ -1,8 +1,8 @@
 // Sends the requests of a tenant credential to the routers of the cluster. Such a client has no router of its own,
 // because fragment bounds and unique indexes contain the keys of other tenants.
 
-import { expiredFault } from "../../src/tenant/access.js";
-import { type TenantCredential, tenantSubjects } from "../../src/tenant/credential.js";
+import { expiredFault } from "../../src/api/tenant/access.js";
+import { type TenantCredential, tenantSubjects } from "../../src/api/tenant/credential.js";
 import type { Connection } from "../runtime/connection.js";
 import { openInbox } from "../runtime/inbox.js";
 import { createRequests } from "../runtime/requests.js";

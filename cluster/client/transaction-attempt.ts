@@ -2,9 +2,9 @@
 // A read that may involve the function's own writes is answered by a router (`router/transactions/preview.ts`), which
 // knows the table's key types and order.
 
-import { uncommittedVersion } from "../../src/fragment/step.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { subjects } from "../../src/names/subjects.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { uncommittedVersion } from "../../src/data/fragment/step.js";
 import { FaultError, notRepeatable } from "../platform/fault-error.js";
 import { type Call, type Fields, newRequestId, withoutUndefined } from "./call.js";
 import { keyText, looseKeyText } from "./key-text.js";

@@ -5,10 +5,10 @@
 
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { fault } from "../../src/kernel/fault.js";
-import { subjects } from "../../src/names/subjects.js";
-import { newTransactionId, type TransactionId } from "../../src/query/phase.js";
-import { maxHoldMs } from "../../src/query/reservation-phase.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { newTransactionId, type TransactionId } from "../../src/data/query/phase.js";
+import { maxHoldMs } from "../../src/data/query/reservation-phase.js";
 import { FaultError } from "../platform/fault-error.js";
 import { type Call, type Fields, newRequestId } from "./call.js";
 import { defaultDeadlineOf } from "./default-deadline.js";

@@ -1,6 +1,6 @@
 // The library's `updateFirst`.
 
-import { subjects } from "../../src/names/subjects.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import { type Call, type Fields, newRequestId } from "./call.js";
 import { noteOperators } from "./operators.js";
 import { checkChange, checkOptions, type OptionRule } from "./options.js";

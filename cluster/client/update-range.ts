@@ -1,10 +1,10 @@
 // The library's `updateRange`. The cluster stores the progress under the request id, so every step can be repeated.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { limits } from "../../src/config/limits.js";
-import { subjects } from "../../src/names/subjects.js";
-import { isRestricted } from "../../src/query/delete-range.js";
-import { resumeHint } from "../../src/query/update-progress.js";
+import { limits } from "../../src/base/config/limits.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { isRestricted } from "../../src/data/query/delete-range.js";
+import { resumeHint } from "../../src/data/query/update-progress.js";
 import { FaultError } from "../platform/fault-error.js";
 import { type Call, type Fields, newRequestId } from "./call.js";
 import { defaultDeadlineOf } from "./default-deadline.js";

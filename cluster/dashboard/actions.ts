@@ -3,14 +3,14 @@
 
 import * as z from "zod";
 import { faultIn } from "../../actors/router/faults.js";
-import { fieldsOf } from "../../src/kernel/fields.js";
 import {
   bodyText,
   type OperationName,
   operationNames,
   operationOf,
   operations,
-} from "../../src/protocol/operations.js";
+} from "../../src/api/protocol/operations.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
 import { askCluster } from "../runtime/ask-cluster.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { type Answer, json, plain } from "./server.js";

@@ -1,6 +1,6 @@
 // Parses the listen address of the page (HOST:PORT or `off`) and recognises loopback addresses.
 
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 
 export interface PageAddress {
   readonly host: string;

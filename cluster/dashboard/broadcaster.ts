@@ -3,7 +3,7 @@
 // - Rows of large topics are sent only when they change.
 
 import { setTimeout as pause } from "node:timers/promises";
-import type { Hash } from "../../src/kernel/hash.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
 import type { ClusterMonitor } from "../monitoring/collector/monitor.js";
 import type { Boundary } from "../platform/boundary.js";
 import { answers } from "./files.js";

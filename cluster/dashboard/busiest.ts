@@ -1,8 +1,8 @@
 // Describes where the load comes from: the busiest client groups, tenants and fragments, and the tenant behind a peak.
 
-import { courseOf, peakTenantOf, peakTenantText } from "../../src/forecast/peak-tenant.js";
-import { isTenantGroup, tenantName } from "../../src/load/tenant-group.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { courseOf, peakTenantOf, peakTenantText } from "../../src/prediction/forecast/peak-tenant.js";
+import { isTenantGroup, tenantName } from "../../src/prediction/load/tenant-group.js";
 import type { ClusterMonitor } from "../monitoring/collector/monitor.js";
 
 const maxBusiest = 3;

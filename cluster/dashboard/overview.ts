@@ -1,8 +1,8 @@
 // Computes the page's overview from the monitor's data: health, node utilisation, planned actions, latency and errors,
 // and the load timeline.
 
-import type { HorizonName } from "../../src/forecast/horizons.js";
-import { highIndex, lowIndex, medianIndex, quantileCount } from "../../src/forecast/quantiles.js";
+import type { HorizonName } from "../../src/prediction/forecast/horizons.js";
+import { highIndex, lowIndex, medianIndex, quantileCount } from "../../src/prediction/forecast/quantiles.js";
 import type { PlanInfo } from "../client/index.js";
 import type { ClusterMonitor } from "../monitoring/collector/monitor.js";
 import { type Check, checksOf, type Findings } from "../monitoring/health/checks.js";

@@ -2,7 +2,7 @@
 // - The server starts before the hosts and stops after them, so probes can distinguish starting, serving and stopping.
 // - The cluster does not depend on the page; a failure of the page is only reported.
 
-import { ok, type Result } from "../../src/kernel/fault.js";
+import { ok, type Result } from "../../src/base/kernel/fault.js";
 import { type ClusterMonitor, type MonitorPorts, openClusterMonitor } from "../monitoring/collector/monitor.js";
 import { currentTarget } from "../monitoring/collector/node-target.js";
 import { createMetrics } from "../monitoring/metrics/metrics.js";

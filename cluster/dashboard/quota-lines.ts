@@ -1,6 +1,6 @@
 // Formats the quota usage of client groups for the page.
 
-import type { QuotaLine } from "../../src/protocol/admin.js";
+import type { QuotaLine } from "../../src/api/protocol/admin.js";
 
 const units = { perSecond: "operations/s", rows: "rows", bytes: "bytes" } as const;
 const maxLines = 10;

@@ -4,8 +4,8 @@ import { randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { valueOfJson } from "../../src/kernel/json-text.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
 import { writePrivate } from "../nats-server/credentials.js";
 
 const tokenFiles = { viewers: "viewers.json", operator: "operator.json" } as const;

@@ -1,13 +1,13 @@
 // Computes the content of the page's topics. The functions are pure, apart from reading the monitor.
 
 import { boundText } from "../../actors/router/cluster-ops.js";
-import { horizonNames } from "../../src/forecast/horizons.js";
-import { highIndex, lowIndex, medianIndex, quantileCount } from "../../src/forecast/quantiles.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import { createRing } from "../../src/ring/ring.js";
-import type { TableDef } from "../../src/table/table.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { createRing } from "../../src/control/placement/ring.js";
+import type { TableDef } from "../../src/data/table/table.js";
+import { horizonNames } from "../../src/prediction/forecast/horizons.js";
+import { highIndex, lowIndex, medianIndex, quantileCount } from "../../src/prediction/forecast/quantiles.js";
 import type { MoveLine } from "../monitoring/collector/decoders.js";
 import type { ClusterMonitor } from "../monitoring/collector/monitor.js";
 import type { Band } from "../monitoring/collector/node-forecasts.js";

@@ -2,7 +2,7 @@
 // - The defaults cannot conflict with another cluster: free ports, a new folder, no page.
 // - Invalid options give the same error messages as in a normal start.
 
-import { fail, type Result } from "../../src/kernel/fault.js";
+import { fail, type Result } from "../../src/base/kernel/fault.js";
 import { decodeOptions, type StartOptions } from "../supervisor/options.js";
 import type { EmbeddedOptions } from "./options.js";
 

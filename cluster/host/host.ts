@@ -7,10 +7,10 @@
 import { randomInt, randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { setBufferLimits } from "../../src/config/limits.js";
-import type { Message } from "../../src/kernel/context.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { seededRandom } from "../../src/kernel/random.js";
+import { setBufferLimits } from "../../src/base/config/limits.js";
+import type { Message } from "../../src/base/kernel/context.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { seededRandom } from "../../src/base/kernel/random.js";
 import { createBoundary } from "../platform/boundary.js";
 import { loadHash } from "../platform/hash.js";
 import type { Log } from "../platform/log.js";

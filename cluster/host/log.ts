@@ -2,7 +2,7 @@
 // - Write errors, such as a full disk, are not fatal: lines are buffered up to `waitingBytes` and then dropped.
 
 import pino from "pino";
-import type { Level } from "../../src/kernel/effect.js";
+import type { Level } from "../../src/base/kernel/effect.js";
 import type { Log } from "../platform/log.js";
 
 export interface LogSpec {

@@ -1,14 +1,14 @@
 // The actors and endpoints of each role: node, router, control host and forecaster. A role loads only its own code.
 // Actors get the whole configuration of their host, so a new setting needs no change here.
 
-import { limits } from "../../src/config/limits.js";
-import { violatedSizeRelations } from "../../src/fragment/message-sizes.js";
-import type { Store } from "../../src/fragment/store.js";
-import type { Actor, ActorId, ReplyTo } from "../../src/kernel/effect.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import type { Gauges } from "../../src/load/gauges.js";
-import type { ResourceGauge } from "../../src/load/resources.js";
-import { queues, subjects } from "../../src/names/subjects.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Actor, ActorId, ReplyTo } from "../../src/base/kernel/effect.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import { queues, subjects } from "../../src/base/names/subjects.js";
+import { violatedSizeRelations } from "../../src/data/fragment/message-sizes.js";
+import type { Store } from "../../src/data/fragment/store.js";
+import type { Gauges } from "../../src/prediction/load/gauges.js";
+import type { ResourceGauge } from "../../src/prediction/load/resources.js";
 import { spaceAtSync } from "../platform/file-system-space.js";
 import type { Log } from "../platform/log.js";
 import type { Connection } from "../runtime/connection.js";

@@ -1,11 +1,11 @@
 // The configuration of a host. It is plain data, so that it can be passed to threads and processes.
 
 import type { VerifyRate } from "../../actors/node/state.js";
-import type { Timing } from "../../src/config/limits.js";
-import type { CopyBounds } from "../../src/fragment/copy-rate.js";
-import type { CapacityLimit } from "../../src/load/capacity.js";
-import type { ClientGroups } from "../../src/load/group.js";
-import type { HostSettings } from "../../src/options/derived.js";
+import type { HostSettings } from "../../src/api/options/derived.js";
+import type { Timing } from "../../src/base/config/limits.js";
+import type { CopyBounds } from "../../src/data/fragment/copy-rate.js";
+import type { CapacityLimit } from "../../src/prediction/load/capacity.js";
+import type { ClientGroups } from "../../src/prediction/load/group.js";
 import type { NatsAddress } from "../runtime/nats-address.js";
 
 export type Role = "node" | "router" | "control" | "forecaster";

@@ -1,6 +1,6 @@
 // Sets up tracing for a host: whether it is enabled, where spans go, and which requests become spans.
 
-import { ok, type Result } from "../../src/kernel/fault.js";
+import { ok, type Result } from "../../src/base/kernel/fault.js";
 import type { Log } from "../platform/log.js";
 import { type Arrivals, executeArrivals, routeArrivals } from "../runtime/tracing/arrivals.js";
 import { openExporter } from "../runtime/tracing/exporter.js";

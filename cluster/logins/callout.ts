@@ -5,8 +5,8 @@
 import { sign } from "node:crypto";
 import type { KeyPair } from "@nats-io/jwt";
 import type { Msg } from "nats";
-import { fieldsOf } from "../../src/kernel/fields.js";
-import { valueOfJson } from "../../src/kernel/json-text.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
 import { authCallout, type Permissions } from "../nats-server/roles.js";
 import { issuerOf } from "../nats-server/tenant-keys.js";
 import type { Log } from "../platform/log.js";

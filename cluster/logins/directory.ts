@@ -6,12 +6,12 @@
 
 import { createHash } from "node:crypto";
 import * as z from "zod";
-import { limits } from "../../src/config/limits.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { clockMarginMs, maxCredentialLifetimeMs } from "../../src/ledger/revocations.js";
-import { reservedUsers } from "../../src/names/users.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
-import { savedLogins } from "../../src/protocol/user-operations.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import { savedLogins } from "../../src/api/protocol/user-operations.js";
+import { limits } from "../../src/base/config/limits.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { reservedUsers } from "../../src/base/names/users.js";
+import { clockMarginMs, maxCredentialLifetimeMs } from "../../src/control/ledger/revocations.js";
 import { defaultUserLimits, maxUsers, seatLimits, seatNumbers, type UserLimits } from "../nats-server/accounts.js";
 import { permissionsOfUser } from "../nats-server/users.js";
 

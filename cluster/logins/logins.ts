@@ -5,9 +5,9 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import type { Subscription } from "nats";
-import { supports } from "../../src/config/versions.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { isTenantUser, sessionName } from "../../src/names/users.js";
+import { supports } from "../../src/base/config/versions.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { isTenantUser, sessionName } from "../../src/base/names/users.js";
 import type { EngineAccess } from "../nats-server/access.js";
 import { seatLimits } from "../nats-server/accounts.js";
 import { monitorOf } from "../nats-server/credentials.js";

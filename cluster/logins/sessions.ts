@@ -3,10 +3,10 @@
 
 import { RequestStrategy } from "nats";
 import * as z from "zod";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { valueOfJson } from "../../src/kernel/json-text.js";
-import { sessionName } from "../../src/names/users.js";
-import { maxUserLimits } from "../../src/protocol/user-operations.js";
+import { maxUserLimits } from "../../src/api/protocol/user-operations.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
+import { sessionName } from "../../src/base/names/users.js";
 import { systemApi } from "../nats-server/roles.js";
 import { seatAccount } from "../runtime/client-subjects.js";
 import { type Connection, openConnection } from "../runtime/connection.js";

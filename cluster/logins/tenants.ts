@@ -1,10 +1,10 @@
 // Decides on the login of a tenant credential. A valid one gets its own request subjects and inbox, and nothing else.
 
 import { faultIn } from "../../actors/router/faults.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { fieldsOf } from "../../src/kernel/fields.js";
-import type { BodyOf } from "../../src/protocol/operations.js";
-import { credentialOf, tenantSubjects } from "../../src/tenant/credential.js";
+import type { BodyOf } from "../../src/api/protocol/operations.js";
+import { credentialOf, tenantSubjects } from "../../src/api/tenant/credential.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
 import { askCluster } from "../runtime/ask-cluster.js";
 import { tenantAccount } from "../runtime/client-subjects.js";
 import type { Inbox } from "../runtime/inbox.js";

@@ -5,9 +5,9 @@
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { valueOfJson } from "../../src/kernel/json-text.js";
-import { userOperations } from "../../src/protocol/user-operations.js";
+import { userOperations } from "../../src/api/protocol/user-operations.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
 import { writePrivate } from "../nats-server/credentials.js";
 import {
   type Circumstances,

@@ -1,7 +1,7 @@
 // The tuning values of monitoring, and the relations between them.
 
-import { defaultTiming, limits } from "../../src/config/limits.js";
-import { invariant } from "../../src/kernel/invariant.js";
+import { defaultTiming, limits } from "../../src/base/config/limits.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
 
 /** How often figures are collected, and how long they count. */
 export const collectorTuning = {

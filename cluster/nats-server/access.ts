@@ -1,6 +1,6 @@
 // A common interface to the NATS servers, whether managed by Foreshard or external.
 
-import { type Fault, fail, ok, type Result } from "../../src/kernel/fault.js";
+import { type Fault, fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { openConnection } from "../runtime/connection.js";
 import { type Login, readCredentials } from "../runtime/credentials-file.js";
 import { openInbox } from "../runtime/inbox.js";

@@ -1,6 +1,6 @@
 // Reads the JetStream limits and usage of the NATS account that the cluster runs in.
 
-import { fieldsOf } from "../../src/kernel/fields.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { callApiLater, numberOf } from "../runtime/jetstream.js";
 

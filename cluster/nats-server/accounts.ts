@@ -9,9 +9,9 @@
 // - Published changes are stored in the account CHANGES, which clients reach as the JetStream domain `changes`. They
 //   can read only the streams in their permissions, and cannot create, update or delete streams.
 
-import { type InnerUser, innerUsers } from "../../src/names/users.js";
-import { maxUserLimits } from "../../src/protocol/user-operations.js";
-import { tenantSubjects } from "../../src/tenant/credential.js";
+import { maxUserLimits } from "../../src/api/protocol/user-operations.js";
+import { tenantSubjects } from "../../src/api/tenant/credential.js";
+import { type InnerUser, innerUsers } from "../../src/base/names/users.js";
 import { clientSubjects, seatAccount, seatUser, tenantAccount } from "../runtime/client-subjects.js";
 import { type Credentials, monitorOf, publisherOf, type UserCredentials } from "./credentials.js";
 import { changesApi, changesService, discovery, events, permissionsOf, queryService, systemApi } from "./roles.js";

@@ -3,8 +3,14 @@
 //   control partition acts.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { AbsenceWatch } from "../../src/nats/absence.js";
-import { Balancer, type BalancingMode, type Decision, type NatsLoad, type Step } from "../../src/nats/balancer.js";
+import { AbsenceWatch } from "../../src/control/nats/absence.js";
+import {
+  Balancer,
+  type BalancingMode,
+  type Decision,
+  type NatsLoad,
+  type Step,
+} from "../../src/control/nats/balancer.js";
 import type { Log } from "../platform/log.js";
 import { askCluster, nodesAnswer } from "../runtime/ask-cluster.js";
 import type { Connection } from "../runtime/connection.js";

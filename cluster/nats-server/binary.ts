@@ -6,7 +6,7 @@ import { constants } from "node:fs";
 import { access, realpath, stat } from "node:fs/promises";
 import { delimiter, resolve } from "node:path";
 import { promisify } from "node:util";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { bundledPackage, bundledPath, bundledPlatform, bundledVersion, hasPinnedChecksum } from "./bundled-server.js";
 import { compareVersions, installAdvice, installCommand, isNewEnough, isOutdated, tooOld } from "./server-version.js";
 

@@ -7,9 +7,9 @@ import { createHmac, randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { valueOfJson } from "../../src/kernel/json-text.js";
-import { monitorUser, publisherUser, reservedUsers } from "../../src/names/users.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
+import { monitorUser, publisherUser, reservedUsers } from "../../src/base/names/users.js";
 import { replaceFile } from "../platform/durable-file.js";
 
 export const userCredentials = z.object({

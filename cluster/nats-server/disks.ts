@@ -2,7 +2,7 @@
 
 import { mkdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { spaceAt } from "../platform/file-system-space.js";
 import { folderBytes } from "./folder.js";
 

@@ -1,6 +1,6 @@
 // Finds the JetStream servers of an external NATS cluster and their versions, including servers that hold no stream.
 
-import type { KnownServer } from "../../src/nats/balancer.js";
+import type { KnownServer } from "../../src/control/nats/balancer.js";
 import type { Connection } from "../runtime/connection.js";
 import { findServers } from "./census.js";
 import { movesStreamsSafely } from "./server-version.js";

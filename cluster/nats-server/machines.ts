@@ -5,9 +5,9 @@
 // - The program is systemd's main process. An npm or shell parent would exit on SIGTERM and leave it to be killed.
 
 import { isIP } from "node:net";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { isName } from "../../src/names/subjects.js";
-import { innerUsers } from "../../src/names/users.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { isName } from "../../src/base/names/subjects.js";
+import { innerUsers } from "../../src/base/names/users.js";
 import { readCredentials } from "../runtime/credentials-file.js";
 import type { TlsPaths } from "../runtime/nats-address.js";
 import { configText, type Durability } from "./config.js";

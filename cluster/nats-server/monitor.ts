@@ -4,7 +4,7 @@
 
 import { get } from "node:http";
 import * as z from "zod";
-import { valueOfJson } from "../../src/kernel/json-text.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
 import { loopback } from "./config.js";
 
 const settings = z.object({

@@ -4,7 +4,7 @@
 // - The servers listen only on loopback, unless their layout has several machines.
 
 import { realpath, stat } from "node:fs/promises";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import type { Log } from "../platform/log.js";
 import type { TlsPaths } from "../runtime/nats-address.js";
 import type { EdgeUser, StreamImports } from "./accounts.js";

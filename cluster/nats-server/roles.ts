@@ -5,7 +5,7 @@
 // - No actor may delete a stream; only control hosts may trim one.
 // - Replies may go to the inboxes of permitted callers, and to the subjects that lead to client accounts.
 
-import type { InnerUser } from "../../src/names/users.js";
+import type { InnerUser } from "../../src/base/names/users.js";
 import { clientSubjects } from "../runtime/client-subjects.js";
 import { leaderElected } from "../runtime/leader-changes.js";
 import { copySubject } from "../runtime/stored-copies.js";

@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { mkdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { withoutStores } from "../platform/child-stdio.js";
 import type { Log } from "../platform/log.js";
 import { RestartBudget, restartRules } from "../platform/restart-budget.js";

@@ -1,6 +1,6 @@
 // Which nats-server versions are refused, and which are accepted but have known defects.
 
-import { fail, type Result } from "../../src/kernel/fault.js";
+import { fail, type Result } from "../../src/base/kernel/fault.js";
 
 /**
  * The oldest supported version. Before 2.12, the conditional append that fences log writers is missing; up to 2.12.4, a

@@ -4,7 +4,7 @@
 import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { promisify } from "node:util";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { until } from "./until.js";
 
 const run = promisify(execFile);

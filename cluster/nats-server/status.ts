@@ -1,9 +1,9 @@
 // The supervisor's answer to the `natsStatus` operation, which `foreshard doctor` asks for.
 
 import * as z from "zod";
-import { fieldsOf } from "../../src/kernel/fields.js";
-import { streams } from "../../src/names/subjects.js";
-import { natsLoadSchema } from "../../src/nats/balancer.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
+import { streams } from "../../src/base/names/subjects.js";
+import { natsLoadSchema } from "../../src/control/nats/balancer.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { callApiLater, numberOf } from "../runtime/jetstream.js";
 import type { EngineAccess } from "./access.js";

@@ -1,7 +1,7 @@
 // Reads where the cluster's streams are placed, through the JetStream API of the cluster's own account.
 
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
-import type { StreamCopy, StreamPlacement } from "../../src/nats/load.js";
+import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
+import type { StreamCopy, StreamPlacement } from "../../src/control/nats/load.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { callApiLater, nsPerMs, numberOf, stringOf } from "../runtime/jetstream.js";
 

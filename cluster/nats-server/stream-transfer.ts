@@ -5,9 +5,9 @@
 // All functions throw if JetStream fails.
 
 import { createInbox, type Msg } from "nats";
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
-import { streams } from "../../src/names/subjects.js";
-import type { StreamPlacement } from "../../src/nats/load.js";
+import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
+import { streams } from "../../src/base/names/subjects.js";
+import type { StreamPlacement } from "../../src/control/nats/load.js";
 import type { Connection } from "../runtime/connection.js";
 import { numberOf, stringOf } from "../runtime/jetstream.js";
 import { updatedConfig } from "../runtime/stream-identity.js";

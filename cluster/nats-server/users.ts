@@ -1,10 +1,10 @@
 // The NATS permissions of added users: an allowlist of subjects built from validated names.
 
-import { subjects } from "../../src/names/subjects.js";
-import { changeStreamOf } from "../../src/protocol/change-subjects.js";
-import { dataOperationsWith } from "../../src/protocol/data-operations.js";
-import { type BodyOf, operationNames, operations } from "../../src/protocol/operations.js";
-import { scopedSubject, transactOp } from "../../src/protocol/transaction-scope.js";
+import { changeStreamOf } from "../../src/api/protocol/change-subjects.js";
+import { dataOperationsWith } from "../../src/api/protocol/data-operations.js";
+import { type BodyOf, operationNames, operations } from "../../src/api/protocol/operations.js";
+import { scopedSubject, transactOp } from "../../src/api/protocol/transaction-scope.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import { changesApi, changesService, discovery, events, followingOf, type Permissions, queryService } from "./roles.js";
 
 type Grant = Pick<BodyOf<"addUser">, "role" | "tables" | "reads">;

@@ -1,12 +1,12 @@
 // Reads a calendar of special days from a file or text, which is either iCalendar or a list of dates.
 
-import { readDateList } from "../../src/calendar/date-list.js";
-import { type CalendarDays, calendarOf, type Notice, readTimeZone } from "../../src/calendar/days.js";
-import type { TimeRange } from "../../src/calendar/icalendar.js";
-import type { SpecialCalendar } from "../../src/forecast/calendar.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { type Parsed, parsed } from "../../src/text/parsed.js";
-import { dayMs } from "../../src/text/time-zone.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { type Parsed, parsed } from "../../src/base/text/parsed.js";
+import { dayMs } from "../../src/base/text/time-zone.js";
+import { readDateList } from "../../src/prediction/calendar/date-list.js";
+import { type CalendarDays, calendarOf, type Notice, readTimeZone } from "../../src/prediction/calendar/days.js";
+import type { TimeRange } from "../../src/prediction/calendar/icalendar.js";
+import type { SpecialCalendar } from "../../src/prediction/forecast/calendar.js";
 import { readWholeText } from "./text-file.js";
 
 const maxFileBytes = 4 * 1024 * 1024;
@@ -47,7 +47,7 @@ async function daysIn(
   notice: Notice,
 ): Promise<Parsed<CalendarDays>> {
   if (/^\s*BEGIN:/i.test(text))
-    return (await import("../../src/calendar/icalendar.js")).readICalendar(text, timeZone, range, notice);
+    return (await import("../../src/prediction/calendar/icalendar.js")).readICalendar(text, timeZone, range, notice);
   const zone = readTimeZone(timeZone ?? "UTC");
   if (!zone.ok) return zone;
   const days = readDateList(text, zone.value, notice);

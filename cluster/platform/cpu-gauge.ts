@@ -4,7 +4,7 @@
 import { availableParallelism, cpus, hostname } from "node:os";
 import { performance } from "node:perf_hooks";
 import { isMainThread } from "node:worker_threads";
-import type { CpuPool, CpuUse } from "../../src/load/resources.js";
+import type { CpuPool, CpuUse } from "../../src/prediction/load/resources.js";
 import { type ReadText, textOrEmpty } from "./control-groups.js";
 import { allowedCpusOf, includesCpu } from "./cpu-list.js";
 import { type CpuQuota, cpuLimitReader, cpuQuotaReader } from "./cpu-quota.js";

@@ -1,6 +1,6 @@
 // The error class of the client library, which wraps a fault.
 
-import { type Detail, type Fault, type FaultCode, retryOf } from "../../src/kernel/fault.js";
+import { type Detail, type Fault, type FaultCode, retryOf } from "../../src/base/kernel/fault.js";
 
 /** The error thrown by all calls. Test `code` (see `docs/reference/protocol.md`) and `retry`, not the message. */
 export class FaultError extends Error {

@@ -1,7 +1,7 @@
 // Implements the core's `Hash` interface with xxHash in WebAssembly.
 
 import xxhash from "xxhash-wasm";
-import type { Hash } from "../../src/kernel/hash.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
 
 export async function loadHash(): Promise<Hash> {
   // Hashing a large input grows the WebAssembly memory, which detaches its buffer. At the first detach, V8 discards all

@@ -1,8 +1,8 @@
 // Reads a configuration file: one object, as JSON or YAML. Errors give a position and never quote the file.
 
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { readJson } from "../../src/text/json.js";
-import { type Parsed, parsed, parseError } from "../../src/text/parsed.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { readJson } from "../../src/base/text/json.js";
+import { type Parsed, parsed, parseError } from "../../src/base/text/parsed.js";
 import { readWholeText } from "./text-file.js";
 
 export type Settings = Readonly<Record<string, unknown>>;

@@ -4,10 +4,10 @@ import { createReadStream } from "node:fs";
 import { open } from "node:fs/promises";
 import { pipeline, type Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
-import { fail, fault, ok, type Result } from "../../src/kernel/fault.js";
-import { createDecoder, decodeText } from "../../src/text/decode.js";
-import { createLineSplitter } from "../../src/text/lines.js";
-import type { Parsed } from "../../src/text/parsed.js";
+import { fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
+import { createDecoder, decodeText } from "../../src/base/text/decode.js";
+import { createLineSplitter } from "../../src/base/text/lines.js";
+import type { Parsed } from "../../src/base/text/parsed.js";
 import { FaultError } from "./fault-error.js";
 
 /** Configurations, profiles and credentials take a few KiB. */

@@ -1,9 +1,9 @@
 // Sends cluster operations from an internal process in the same way as a client, through any router.
 
 import * as z from "zod";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
-import { subjects } from "../../src/names/subjects.js";
-import type { OperationName } from "../../src/protocol/operations.js";
+import type { OperationName } from "../../src/api/protocol/operations.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import type { Inbox } from "./inbox.js";
 
 /** Returns the reply body (`{fault}` if the request was rejected), or undefined if no router replied. */

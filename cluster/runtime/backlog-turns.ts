@@ -1,7 +1,7 @@
 // Lets one tail at a time read a large backlog. Otherwise the consumers' combined windows would exceed the server's
 // buffer for the connection (max_pending), and the server would disconnect it.
 
-import type { StreamState } from "../../src/kernel/effect.js";
+import type { StreamState } from "../../src/base/kernel/effect.js";
 
 const largeBacklogBytes = 1024 * 1024;
 /** A turn ends once fewer records are pending. */

@@ -1,13 +1,13 @@
 // Encodes and decodes message bodies as msgpack or JSON, according to the request's Content-Type header.
-// `src/query/json.ts` defines dates and bytes in JSON. The two JSON types differ only in replies: `exactJson` marks
+// `src/data/query/json.ts` defines dates and bytes in JSON. The two JSON types differ only in replies: `exactJson` marks
 // dates, so that a value can be written back unchanged, and `json` shows them as text.
 
 import { Match, type Msg, type MsgHdrs } from "nats";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { encodeLargeIntegers } from "../../src/kernel/integers.js";
-import { packMessage, unpackInPlace } from "../../src/kernel/msgpack.js";
-import { fromJson, toExactJson, toJson } from "../../src/query/json.js";
-import { readJsonWithBigInts } from "../../src/text/json.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { encodeLargeIntegers } from "../../src/base/kernel/integers.js";
+import { packMessage, unpackInPlace } from "../../src/base/kernel/msgpack.js";
+import { readJsonWithBigInts } from "../../src/base/text/json.js";
+import { fromJson, toExactJson, toJson } from "../../src/data/query/json.js";
 
 export type BodyEncoding = "msgpack" | "json" | "exactJson";
 

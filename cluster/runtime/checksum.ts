@@ -8,7 +8,7 @@
 
 import { crc32 } from "node:zlib";
 import type { Msg } from "nats";
-import { subjects } from "../../src/names/subjects.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import { type HeaderLines, headerLine, statusLine } from "./header-lines.js";
 import { headerTextOf } from "./received-message.js";
 

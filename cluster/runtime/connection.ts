@@ -16,9 +16,9 @@ import {
   NatsError,
   type Status,
 } from "nats";
-import { type Fault, fault, ok, type Result } from "../../src/kernel/fault.js";
-import { isName } from "../../src/names/subjects.js";
-import { isTenantUser, reservedUsers } from "../../src/names/users.js";
+import { type Fault, fault, ok, type Result } from "../../src/base/kernel/fault.js";
+import { isName } from "../../src/base/names/subjects.js";
+import { isTenantUser, reservedUsers } from "../../src/base/names/users.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
 import { headerOptionsOf } from "./header-lines.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";

@@ -2,9 +2,9 @@
 // Error messages never quote the file.
 
 import * as z from "zod";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { isFields } from "../../src/kernel/fields.js";
-import { readJson } from "../../src/text/json.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { isFields } from "../../src/base/kernel/fields.js";
+import { readJson } from "../../src/base/text/json.js";
 import { readWholeText } from "../platform/text-file.js";
 import { addressOfUrl } from "./nats-url.js";
 

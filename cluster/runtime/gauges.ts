@@ -4,7 +4,7 @@
 // - Event loop monitoring wakes the thread, so it starts only with the first reading.
 
 import { readFileSync } from "node:fs";
-import type { GaugeReading, Gauges } from "../../src/load/gauges.js";
+import type { GaugeReading, Gauges } from "../../src/prediction/load/gauges.js";
 import { type LoopDelay, monitorLoopDelay } from "../platform/loop-delay.js";
 import { type ThreadAccount, ThreadAccounts } from "../platform/thread-accounts.js";
 

@@ -2,7 +2,7 @@
 
 import { createConnection } from "node:net";
 import * as z from "zod";
-import { valueOfJson } from "../../src/kernel/json-text.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
 
 const greeting = z.object({
   server_id: z.string(),

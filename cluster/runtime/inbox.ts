@@ -6,8 +6,8 @@
 
 import { randomBytes } from "node:crypto";
 import { createInbox, ErrorCode, type Msg, NatsError } from "nats";
-import { IdMap } from "../../src/kernel/id-map.js";
-import { subjects } from "../../src/names/subjects.js";
+import { IdMap } from "../../src/base/kernel/id-map.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import { checksumHeader, checksumOf, replyIntegrity, replyToken } from "./checksum.js";
 import { type HeaderLines, headerLine } from "./header-lines.js";
 import { headerTextOf } from "./received-message.js";

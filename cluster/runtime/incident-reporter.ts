@@ -1,10 +1,10 @@
 // Sends a supervisor's incidents to the leader, in order, and repeats each one until it is recorded.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
-import { subjects } from "../../src/names/subjects.js";
-import type { LeaderRequest } from "../../src/protocol/admin.js";
-import { decodeAdminAnswer } from "../../src/protocol/admin-codec.js";
+import type { LeaderRequest } from "../../src/api/protocol/admin.js";
+import { decodeAdminAnswer } from "../../src/api/protocol/admin-codec.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import type { Inbox } from "./inbox.js";
 
 type Report = Extract<LeaderRequest, { kind: "streamMoveInterrupted" | "parkedFolderDeleted" }>;

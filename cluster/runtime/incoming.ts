@@ -3,7 +3,7 @@
 // account, or send a protocol line for which the server would disconnect it.
 
 import { type Msg, nuid, type Subscription } from "nats";
-import { tenantSubjects } from "../../src/tenant/credential.js";
+import { tenantSubjects } from "../../src/api/tenant/credential.js";
 import { clientSubjects, isSeatAccount, maxInboxLength, seatUser, tenantAccount } from "./client-subjects.js";
 import { openSeatUsers, type SeatUser } from "./seat-users.js";
 import type { Transport } from "./transport.js";

@@ -1,6 +1,6 @@
 // Calls the JetStream API (`$JS.API`), decodes its replies and names its error codes.
 
-import { type Fields, isFields } from "../../src/kernel/fields.js";
+import { type Fields, isFields } from "../../src/base/kernel/fields.js";
 import type { Answer, Inbox } from "./inbox.js";
 
 /** Error numbers of nats-server 2.12 to 2.15 (server/errors.json). */

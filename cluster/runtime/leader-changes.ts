@@ -2,8 +2,8 @@
 // during the change, so the writer would otherwise stall until the timeout.
 // - Such an append has an unknown outcome, exactly as after a timeout, and the writer resends it with the same fence.
 
-import type { AppendOutcome } from "../../src/kernel/effect.js";
-import { isLogStream } from "../../src/names/subjects.js";
+import type { AppendOutcome } from "../../src/base/kernel/effect.js";
+import { isLogStream } from "../../src/base/names/subjects.js";
 import type { LogStreams } from "./log.js";
 import type { Transport } from "./transport.js";
 

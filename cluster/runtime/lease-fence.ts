@@ -3,8 +3,8 @@
 // the server can stop it: a fenced lease stream replaces a record only if the append has the rollup header, which those
 // releases never send. Without the lease, a host writes nothing, trims nothing and answers no heartbeat.
 
-import { fieldsOf } from "../../src/kernel/fields.js";
-import { streams } from "../../src/names/subjects.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
+import { streams } from "../../src/base/names/subjects.js";
 import type { Answer, Inbox } from "./inbox.js";
 import { apiAnswer, callApiLater, jsErrors } from "./jetstream.js";
 

@@ -1,7 +1,7 @@
 // Holds delivered log records outside the actors' queue, so that a follower that is far behind delays neither
 // heartbeats nor the requests for its own primaries. Records and notifications keep their order.
 
-import type { ActorId, WorldMessage } from "../../src/kernel/effect.js";
+import type { ActorId, WorldMessage } from "../../src/base/kernel/effect.js";
 
 interface Delivery {
   readonly actor: ActorId;

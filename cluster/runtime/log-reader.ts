@@ -4,9 +4,9 @@
 // - Reads go to the stream leader (no direct get). A deposed leader may still reply, so a read proves presence, never
 //   absence.
 
-import { emptyBytes } from "../../src/kernel/bytes.js";
-import type { LogSubject, ReadOutcome } from "../../src/kernel/effect.js";
-import { isLogStream } from "../../src/names/subjects.js";
+import { emptyBytes } from "../../src/base/kernel/bytes.js";
+import type { LogSubject, ReadOutcome } from "../../src/base/kernel/effect.js";
+import { isLogStream } from "../../src/base/names/subjects.js";
 import { fenceIn } from "./checksum.js";
 import type { Inbox } from "./inbox.js";
 import { type MessageOutcome, readMessage, type StoredMessage } from "./stream-reads.js";

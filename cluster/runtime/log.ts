@@ -4,9 +4,9 @@
 // - `stored` is reported only once the stored bytes and their sequence are confirmed (`stored-copies.ts`).
 // - A damaged message does not count as a record (`log-reader.ts`), so an append is repeated behind it.
 
-import { sameBytes } from "../../src/kernel/bytes.js";
-import type { AppendOutcome, LogSubject, ReadOutcome, StreamOutcome } from "../../src/kernel/effect.js";
-import { isLogStream, streams } from "../../src/names/subjects.js";
+import { sameBytes } from "../../src/base/kernel/bytes.js";
+import type { AppendOutcome, LogSubject, ReadOutcome, StreamOutcome } from "../../src/base/kernel/effect.js";
+import { isLogStream, streams } from "../../src/base/names/subjects.js";
 import { fenceIn, recordHeaders } from "./checksum.js";
 import { headerLine } from "./header-lines.js";
 import type { Answer, Inbox } from "./inbox.js";

@@ -1,6 +1,6 @@
 // Parses NATS URLs with optional credentials. Error messages omit the password.
 
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { type NatsAddress, withoutPassword } from "./nats-address.js";
 
 const example = "nats://user:password@host:4222";

@@ -1,6 +1,6 @@
-// Requests the records of a pull consumer, at the pace of `src/log/pull-pace.ts`. One pull is outstanding at a time.
+// Requests the records of a pull consumer, at the pace of `src/replication/log/pull-pace.ts`. One pull is outstanding at a time.
 
-import { firstPull, nextPull, type Pull } from "../../src/log/pull-pace.js";
+import { firstPull, nextPull, type Pull } from "../../src/replication/log/pull-pace.js";
 import { nsPerMs } from "./jetstream.js";
 
 export interface PullPorts {

@@ -1,8 +1,8 @@
 // Encodes and sends replies. One that is too large or cannot be encoded becomes a fault; it must not crash the replying
 // actor.
 
-import { fault, isFaultCode, retryOf } from "../../src/kernel/fault.js";
-import { isFields } from "../../src/kernel/fields.js";
+import { fault, isFaultCode, retryOf } from "../../src/base/kernel/fault.js";
+import { isFields } from "../../src/base/kernel/fields.js";
 import { type BodyEncoding, contentType, encodeAnswer, encodeBody, exactJsonType, jsonType } from "./body.js";
 import { checksumLine } from "./checksum.js";
 import { type HeaderLines, headerLine } from "./header-lines.js";

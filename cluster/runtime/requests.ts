@@ -4,10 +4,10 @@
 // - An endpoint decodes the body but does not interpret it. A damaged or undecodable one reaches no actor.
 
 import { Match, type Msg, type Subscription } from "nats";
-import { limits } from "../../src/config/limits.js";
-import type { ActorId, AskOutcome, OnBehalf, ReplyTo, Request } from "../../src/kernel/effect.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { withTextDates } from "../../src/query/text-dates.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { ActorId, AskOutcome, OnBehalf, ReplyTo, Request } from "../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { withTextDates } from "../../src/data/query/text-dates.js";
 import {
   type BodyEncoding,
   bodyEncodingOf,

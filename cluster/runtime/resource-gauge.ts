@@ -1,7 +1,7 @@
 // Collects a node's resource use for its capacity estimate.
 
-import type { Store } from "../../src/fragment/store.js";
-import type { ResourceGauge } from "../../src/load/resources.js";
+import type { Store } from "../../src/data/fragment/store.js";
+import type { ResourceGauge } from "../../src/prediction/load/resources.js";
 import { textOrEmpty } from "../platform/control-groups.js";
 import { openCpuGauge } from "../platform/cpu-gauge.js";
 import type { ThreadAccount } from "../platform/thread-accounts.js";

@@ -1,6 +1,6 @@
 // The `ReplyTo` of a NATS request. It holds everything that the reply needs, so an unanswered request leaks nothing.
 
-import type { ReplyTo } from "../../src/kernel/effect.js";
+import type { ReplyTo } from "../../src/base/kernel/effect.js";
 import type { BodyEncoding } from "./body.js";
 
 export class ReturnAddress implements ReplyTo {

@@ -5,7 +5,7 @@
 
 import type { Msg, Subscription } from "nats";
 import * as z from "zod";
-import { valueOfJson } from "../../src/kernel/json-text.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
 import { clientSubjects, isSeatAccount } from "./client-subjects.js";
 import type { Transport } from "./transport.js";
 

@@ -2,9 +2,9 @@
 // a small request, and a connection's requests usually have identical ones, so results are cached by the headers' bytes.
 
 import type { Msg } from "nats";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { fieldsOf } from "../../src/kernel/fields.js";
-import { isTenantUser } from "../../src/names/users.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
+import { isTenantUser } from "../../src/base/names/users.js";
 import { type BodyEncoding, bodyEncodingOf, headersIn } from "./body.js";
 import { checksumHeader } from "./checksum.js";
 import { equalsRange, ReceivedMessage } from "./received-message.js";

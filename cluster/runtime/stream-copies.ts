@@ -1,7 +1,7 @@
 // Raises the replica count of streams that were created with fewer servers. The count is never lowered.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { fieldsOf } from "../../src/kernel/fields.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
 import type { Inbox } from "./inbox.js";
 import { callApiLater, numberOf } from "./jetstream.js";
 

@@ -1,7 +1,7 @@
 // The creation time of a stream, by which hosts notice that it was recreated. If nats-server updates a stream that it
 // has loaded from disk, it reports another time after its next restart. Updates therefore keep the original in metadata.
 
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
+import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
 import { stringOf } from "./jetstream.js";
 
 const createdKey = "created";

@@ -1,9 +1,9 @@
 // Reads messages and the state of streams through the JetStream API, whose requests and replies have no checksums.
 // Invariant: a result is either proved by the record's own checksum, or confirmed by a second reply.
 
-import { sameBytes } from "../../src/kernel/bytes.js";
-import type { LogRecord, StreamOutcome } from "../../src/kernel/effect.js";
-import { fieldsOf } from "../../src/kernel/fields.js";
+import { sameBytes } from "../../src/base/kernel/bytes.js";
+import type { LogRecord, StreamOutcome } from "../../src/base/kernel/effect.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
 import { fenceIn, type Integrity, recordIntegrity } from "./checksum.js";
 import type { Inbox } from "./inbox.js";
 import { type ApiAnswer, callApiLater, jsErrors, numberOf, stringOf } from "./jetstream.js";

@@ -1,7 +1,7 @@
 // Adds `republish` to the streams of a cluster that an older release created. This waits for the cluster version,
 // because an older host would take an updated stream for a recreated one (`stream-identity.ts`).
 
-import { fieldsOf } from "../../src/kernel/fields.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
 import type { Inbox } from "./inbox.js";
 import { callApiLater, jsErrors } from "./jetstream.js";
 import { updatedConfig } from "./stream-identity.js";

@@ -6,12 +6,12 @@
 // - The audit and history streams deny purges and deletes; they drop their oldest messages beyond a fixed count.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { limits } from "../../src/config/limits.js";
-import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
-import { withoutNotice } from "../../src/legacy/processes.js";
-import { rollupsKept } from "../../src/load/rollup.js";
-import { streams, subjects } from "../../src/names/subjects.js";
+import { limits } from "../../src/base/config/limits.js";
+import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
+import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
+import { withoutNotice } from "../../src/data/legacy/processes.js";
+import { rollupsKept } from "../../src/prediction/load/rollup.js";
 import type { Inbox } from "./inbox.js";
 import { type ApiError, callApiLater, jsErrors, nsPerMs } from "./jetstream.js";
 import { republishOf } from "./stored-copies.js";

@@ -2,8 +2,8 @@
 // or is pulled. Both kinds send heartbeats.
 
 import type { Msg, Subscription } from "nats";
-import { fieldsOf } from "../../src/kernel/fields.js";
-import { heartbeatMs, relaxedHeartbeatMs } from "../../src/log/pull-pace.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
+import { heartbeatMs, relaxedHeartbeatMs } from "../../src/replication/log/pull-pace.js";
 import { type ApiAnswer, jsErrors, nsPerMs, type Place, placeOf } from "./jetstream.js";
 import { PullLoop, pressedPauseMs, pullPrefix } from "./pull-loop.js";
 import { headerTextOf } from "./received-message.js";

@@ -10,9 +10,9 @@
 //   truncated, which is reported as a regression. The filter may exclude that record, so it is also read directly.
 
 import type { Msg } from "nats";
-import { emptyBytes, sameBytes } from "../../src/kernel/bytes.js";
-import type { ActorId, StreamOutcome, StreamState, WorldMessage } from "../../src/kernel/effect.js";
-import { isLogStream } from "../../src/names/subjects.js";
+import { emptyBytes, sameBytes } from "../../src/base/kernel/bytes.js";
+import type { ActorId, StreamOutcome, StreamState, WorldMessage } from "../../src/base/kernel/effect.js";
+import { isLogStream } from "../../src/base/names/subjects.js";
 import { type BacklogTurns, caughtUpRecords, hasLargeBacklog } from "./backlog-turns.js";
 import { recordIntegrity } from "./checksum.js";
 import type { Inbox } from "./inbox.js";

@@ -1,7 +1,7 @@
 // The tails of a host, one for each actor and stream, and the watchdog that finds stalled ones.
 
-import type { ActorId } from "../../src/kernel/effect.js";
-import { expeditedForMs } from "../../src/log/pull-pace.js";
+import type { ActorId } from "../../src/base/kernel/effect.js";
+import { expeditedForMs } from "../../src/replication/log/pull-pace.js";
 import { BacklogTurns } from "./backlog-turns.js";
 import { pullPrefix } from "./pull-loop.js";
 import { Tail, type TailGroup, type TailPorts } from "./tail.js";

@@ -1,7 +1,7 @@
 // Timers of a host's actors, keyed by actor and name. Setting a name again replaces its timer.
 // A 0 ms timer fires after the messages already queued, which lets an actor batch them.
 
-import type { ActorId } from "../../src/kernel/effect.js";
+import type { ActorId } from "../../src/base/kernel/effect.js";
 
 export interface Timers {
   wake(actor: ActorId, name: string, afterMs: number, urgent?: boolean): void;

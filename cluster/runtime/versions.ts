@@ -2,11 +2,11 @@
 // reader of the ledger cannot be overlooked even if it reports nothing. The lease stream's metadata holds the lowest
 // version that may start.
 
-import { baseClusterVersion, protocolVersion } from "../../src/config/versions.js";
-import type { VersionSurvey } from "../../src/kernel/effect.js";
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
-import { readerOfConsumer } from "../../src/legacy/processes.js";
-import { streams } from "../../src/names/subjects.js";
+import { baseClusterVersion, protocolVersion } from "../../src/base/config/versions.js";
+import type { VersionSurvey } from "../../src/base/kernel/effect.js";
+import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
+import { streams } from "../../src/base/names/subjects.js";
+import { readerOfConsumer } from "../../src/data/legacy/processes.js";
 import type { Inbox } from "./inbox.js";
 import { callApiLater, numberOf, stringOf } from "./jetstream.js";
 

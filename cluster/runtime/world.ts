@@ -6,14 +6,14 @@
 // - Timers and I/O run between long steps, also those of hosts that share a thread. Heartbeats get their own time slice,
 //   because nothing is sent before it ends.
 
-// Loads the native string decoder, which `src/kernel/msgpack.ts` then uses.
+// Loads the native string decoder, which `src/base/kernel/msgpack.ts` then uses.
 import "msgpackr";
-import type { ActorId, Prefetched, Request, WorldMessage } from "../../src/kernel/effect.js";
-import type { fault } from "../../src/kernel/fault.js";
-import { Kernel, type Outward, type World } from "../../src/kernel/kernel.js";
-import type { Random } from "../../src/kernel/random.js";
-import { rejected } from "../../src/kernel/rejected.js";
-import { isLogStream } from "../../src/names/subjects.js";
+import type { ActorId, Prefetched, Request, WorldMessage } from "../../src/base/kernel/effect.js";
+import type { fault } from "../../src/base/kernel/fault.js";
+import { Kernel, type Outward, type World } from "../../src/base/kernel/kernel.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import { rejected } from "../../src/base/kernel/rejected.js";
+import { isLogStream } from "../../src/base/names/subjects.js";
 import type { Log } from "../platform/log.js";
 import type { NodeStore } from "../store/store.js";
 import { BackgroundPacer } from "./background-pacer.js";

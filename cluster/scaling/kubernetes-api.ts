@@ -7,8 +7,8 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import * as z from "zod";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { valueOfJson } from "../../src/kernel/json-text.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
 
 export interface Scale {
   readonly replicas: number;

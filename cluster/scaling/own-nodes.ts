@@ -4,7 +4,7 @@
 // - New nodes take the lowest free numbers.
 
 import * as z from "zod";
-import type { Result } from "../../src/kernel/fault.js";
+import type { Result } from "../../src/base/kernel/fault.js";
 import type { Figures, Scaler } from "./scaler.js";
 
 export interface OwnNodes {

@@ -4,8 +4,8 @@
 // - It reads the StatefulSet before the cluster and writes conditionally, so two controllers cannot undo each other.
 // - Nothing changes while the leader or the Kubernetes API does not reply.
 
-import { ok, type Result } from "../../src/kernel/fault.js";
-import { podNode } from "../../src/scaling/stateful-set.js";
+import { ok, type Result } from "../../src/base/kernel/fault.js";
+import { podNode } from "../../src/prediction/scaling/stateful-set.js";
 import type { ScaleApi } from "./kubernetes-api.js";
 import type { Figures } from "./scaler.js";
 

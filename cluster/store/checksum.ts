@@ -4,8 +4,8 @@
 // - Copies transfer it with sealed rows, so it is also part of the protocol between nodes.
 
 import { crc32 } from "node:zlib";
-import { sealBytes } from "../../src/fragment/sealed-write.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import { sealBytes } from "../../src/data/fragment/sealed-write.js";
 
 export const checksumBytes = sealBytes;
 /** The checksum of a compressed value has these bits inverted. */

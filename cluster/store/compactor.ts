@@ -4,8 +4,8 @@
 // - The copy is abandoned before it fills the disk. One that a restart interrupts is continued.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { isWorthCompacting, roomForCopy } from "../../src/fragment/compaction-policy.js";
-import type { StoreIncident } from "../../src/fragment/store.js";
+import { isWorthCompacting, roomForCopy } from "../../src/data/fragment/compaction-policy.js";
+import type { StoreIncident } from "../../src/data/fragment/store.js";
 import type { Log } from "../platform/log.js";
 import { CompactCopy, emptyJournal, IncompleteSwap } from "./compact-copy.js";
 import { releaseFreePages } from "./free-pages.js";

@@ -3,7 +3,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Fault, fail, fault, ok, type Result } from "../../src/kernel/fault.js";
+import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
 
 const markName = "damaged";
 

@@ -2,13 +2,13 @@
 // Rows are counted when they are flushed: their pages are loaded then anyway, and a hot row counts once per batch.
 
 import { setImmediate as turnPassed } from "node:timers/promises";
-import { allRows, type BucketScan, type BucketSize, DigestBuckets } from "../../src/fragment/digest-buckets.js";
-import { rowKeyspace } from "../../src/fragment/layout.js";
-import { bucketRange } from "../../src/fragment/range-digests.js";
-import { type DigestControl, spanOf } from "../../src/fragment/store.js";
-import { afterBytes, type Bytes, byteText, emptyBytes } from "../../src/kernel/bytes.js";
-import type { StoreWrite } from "../../src/kernel/effect.js";
-import type { Hash } from "../../src/kernel/hash.js";
+import { afterBytes, type Bytes, byteText, emptyBytes } from "../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../src/base/kernel/effect.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import { allRows, type BucketScan, type BucketSize, DigestBuckets } from "../../src/data/fragment/digest-buckets.js";
+import { rowKeyspace } from "../../src/data/fragment/layout.js";
+import { bucketRange } from "../../src/data/fragment/range-digests.js";
+import { type DigestControl, spanOf } from "../../src/data/fragment/store.js";
 import { bufferOf, withChecksum } from "./checksum.js";
 import type { Disk } from "./disk.js";
 import { type KeyRange, keyBytes, keyRangeOf, type Layer, unclearedParts } from "./overlay.js";

@@ -3,7 +3,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { performance } from "node:perf_hooks";
-import type { StoreSpace } from "../../src/load/store-space.js";
+import type { StoreSpace } from "../../src/data/fragment/store-space.js";
 import { spaceAtSync } from "../platform/file-system-space.js";
 import { memoryLimitMiB } from "../platform/memory.js";
 import type { Writer } from "./writer.js";

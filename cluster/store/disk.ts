@@ -2,10 +2,10 @@
 
 import { join } from "node:path";
 import { open, type RangeOptions, type Transaction } from "lmdb";
-import type { StoreEntry } from "../../src/fragment/store.js";
-import { allocate, type Bytes, joinBytes } from "../../src/kernel/bytes.js";
-import type { StoreWrite } from "../../src/kernel/effect.js";
-import type { Fault } from "../../src/kernel/fault.js";
+import { allocate, type Bytes, joinBytes } from "../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../src/base/kernel/effect.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
+import type { StoreEntry } from "../../src/data/fragment/store.js";
 import { Blocks } from "./blocks.js";
 import { checkedEntry, checksumBytes, hasChecksum } from "./checksum.js";
 import { markDamage } from "./damage.js";

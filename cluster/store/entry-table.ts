@@ -6,9 +6,9 @@
 // - The memory of a sealed row becomes a chunk itself, which is only read.
 
 import { randomInt } from "node:crypto";
-import { rowValueBytes, writeRowValue } from "../../src/fragment/layout.js";
-import type { SealedWrite } from "../../src/fragment/sealed-write.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import { rowValueBytes, writeRowValue } from "../../src/data/fragment/layout.js";
+import type { SealedWrite } from "../../src/data/fragment/sealed-write.js";
 import { checksumBytes } from "./checksum.js";
 
 /** Layout of an entry's fields in `numbers`. `roomAt` is the largest value length that may be written in place. */

@@ -2,11 +2,11 @@
 // compression dictionaries, and the journal of a compaction.
 
 import { crc32 } from "node:zlib";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import { byteText } from "../../src/kernel/bytes.js";
-import type { StoreWrite } from "../../src/kernel/effect.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import { byteText } from "../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../src/base/kernel/effect.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
 import { type KeyRange, keyBytes, Layer } from "./overlay.js";
 
 export const bookkeeping = {

@@ -1,6 +1,6 @@
 // Accounts for a store's disk I/O: the budget that all background reads share, and the counters for capacity and health.
 
-import type { StoreIo } from "../../src/load/disk.js";
+import type { StoreIo } from "../../src/data/fragment/store.js";
 import { tuning } from "./tuning.js";
 
 const [rateAt, freeFromAt, contendedUntilAt, waitAt, readsAt, spacingAt, cellCount] = [0, 1, 2, 3, 4, 5, 6] as const;

@@ -1,7 +1,7 @@
 // Validates a data file before LMDB maps it; reading a mapping beyond a truncated file would kill the process.
 
 import { closeSync, existsSync, openSync, readSync, statSync, truncateSync } from "node:fs";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { advise } from "../platform/page-cache.js";
 import { corruptionMessage } from "./damage.js";
 import { decodeMeta, type Meta, metaBytes } from "./lmdb-page.js";

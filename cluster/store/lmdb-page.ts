@@ -1,7 +1,7 @@
 // Decodes the pages of an LMDB file. Source: MDB_meta, MDB_page and MDB_node in LMDB's mdb.c, on 64-bit platforms.
 // Rows are read only through LMDB itself; this serves to find out which pages it will need, and which it does not use.
 
-import type { Bytes } from "../../src/kernel/bytes.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
 
 export const headerBytes = 24;
 export const metaBytes = 256;

@@ -1,8 +1,8 @@
 // The interface through which a host uses its node's store.
 
-import type { Store } from "../../src/fragment/store.js";
-import type { StoreClear, StoreRead, StoreWrite } from "../../src/kernel/effect.js";
-import type { Fault } from "../../src/kernel/fault.js";
+import type { StoreClear, StoreRead, StoreWrite } from "../../src/base/kernel/effect.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
+import type { Store } from "../../src/data/fragment/store.js";
 import type { CompactionStats } from "./compactor.js";
 import type { FileStats } from "./stats.js";
 

@@ -4,12 +4,12 @@
 // - For each key, a newer layer shadows older ones, and every layer shadows the disk.
 // Range keys are strings with one character per byte, so that string order equals byte order.
 
-import { RowWrite } from "../../src/fragment/row-write.js";
-import { SealedWrite } from "../../src/fragment/sealed-write.js";
-import type { StoreEntry } from "../../src/fragment/store.js";
-import { allocate, byteText } from "../../src/kernel/bytes.js";
-import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
-import { invariant } from "../../src/kernel/invariant.js";
+import { allocate, byteText } from "../../src/base/kernel/bytes.js";
+import type { StoreClear, StoreWrite } from "../../src/base/kernel/effect.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
+import { RowWrite } from "../../src/data/fragment/row-write.js";
+import { SealedWrite } from "../../src/data/fragment/sealed-write.js";
+import type { StoreEntry } from "../../src/data/fragment/store.js";
 import { EntryTable, hashOfKey } from "./entry-table.js";
 
 export interface KeyRange {

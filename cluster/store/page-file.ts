@@ -4,7 +4,7 @@
 // - A page that was just loaded is searched in a copy instead, so that a scan does not evict the working set.
 
 import { close, fstatSync, openSync, readSync } from "node:fs";
-import type { StoreRead } from "../../src/kernel/effect.js";
+import type { StoreRead } from "../../src/base/kernel/effect.js";
 import { advise, Residency } from "../platform/page-cache.js";
 import { readMeta } from "./lmdb-file.js";
 import type { Meta, Run } from "./lmdb-page.js";

@@ -3,7 +3,7 @@
 // time, and end the process with SIGBUS on an error.
 
 import { setTimeout as sleep, setImmediate as turnPassed } from "node:timers/promises";
-import type { StoreRead } from "../../src/kernel/effect.js";
+import type { StoreRead } from "../../src/base/kernel/effect.js";
 import type { IoAccount } from "./io.js";
 import type { Run } from "./lmdb-page.js";
 import type { PageFile } from "./page-file.js";

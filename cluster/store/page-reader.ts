@@ -4,7 +4,7 @@
 // - After an error, every read fails.
 
 import { Worker } from "node:worker_threads";
-import { Fifo } from "../../src/flow/fifo.js";
+import { Fifo } from "../../src/base/flow/fifo.js";
 import { closeAddonGate, createAddonGate } from "../platform/addon-gate.js";
 import type { ReaderSetup, ReadOrder } from "./page-reader-thread.js";
 import { tuning } from "./tuning.js";

@@ -2,8 +2,8 @@
 // - The result is only a hint. If it is wrong, the read waits for the disk, and still returns the right rows.
 // - What lies below an uncached page is unknown, so callers load the pages and search again.
 
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { StoreRead, StoreSpan } from "../../src/kernel/effect.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { StoreRead, StoreSpan } from "../../src/base/kernel/effect.js";
 import { checksumBytes } from "./checksum.js";
 import {
   childOf,

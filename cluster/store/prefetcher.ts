@@ -1,7 +1,7 @@
 // Answers whether the reads of actors are cached, and loads them. Buffered commits need no pages.
 
-import { limits } from "../../src/config/limits.js";
-import type { StoreRead, StoreSpan } from "../../src/kernel/effect.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { StoreRead, StoreSpan } from "../../src/base/kernel/effect.js";
 import type { Disk } from "./disk.js";
 import { hasClears, isBuffered, keyBytes, keyRangeOf, type Layer, unclearedParts, untouched } from "./overlay.js";
 import type { SearchOptions } from "./page-search.js";

@@ -1,8 +1,8 @@
 // Reads of a store: the LMDB file, overlaid with the commits that are not on disk yet.
 
-import { type StoreEntry, type Visit, visitEach } from "../../src/fragment/store.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import { byteText, joinBytes } from "../../src/kernel/bytes.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import { byteText, joinBytes } from "../../src/base/kernel/bytes.js";
+import { type StoreEntry, type Visit, visitEach } from "../../src/data/fragment/store.js";
 import { bufferOf } from "./checksum.js";
 import type { Bounds, Disk, IsReplaced } from "./disk.js";
 import {

@@ -2,9 +2,9 @@
 // - A compressed value is a Zstandard frame with an inverted checksum, so any uncompressed value remains valid.
 // - A dictionary is durable before the first row that uses it, and does not change while its table has rows here.
 
-import { rowKeyspace } from "../../src/fragment/layout.js";
-import { type Bytes, byteText, joinBytes } from "../../src/kernel/bytes.js";
-import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
+import { type Bytes, byteText, joinBytes } from "../../src/base/kernel/bytes.js";
+import type { StoreClear, StoreWrite } from "../../src/base/kernel/effect.js";
+import { rowKeyspace } from "../../src/data/fragment/layout.js";
 import { bufferOf, checkedValue, compressedMask, withChecksum } from "./checksum.js";
 import { bookkeeping } from "./identity.js";
 import { tuning } from "./tuning.js";

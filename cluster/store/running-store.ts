@@ -7,10 +7,10 @@
 // - A snapshot contains exactly the commits made before it was requested. Later ones stay in the overlay until
 //   `release`, or for at most `holdMs`.
 
-import { limits } from "../../src/config/limits.js";
-import type { Space } from "../../src/fragment/store.js";
-import { type Fault, fault } from "../../src/kernel/fault.js";
-import { InvariantViolation, invariant } from "../../src/kernel/invariant.js";
+import { limits } from "../../src/base/config/limits.js";
+import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { InvariantViolation, invariant } from "../../src/base/kernel/invariant.js";
+import type { Space } from "../../src/data/fragment/store.js";
 import type { CompactCopy } from "./compact-copy.js";
 import { type CompactionOptions, Compactor } from "./compactor.js";
 import { diskSpaceOf } from "./disk-space.js";

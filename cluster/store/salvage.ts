@@ -1,7 +1,7 @@
 // Reads rows that no replica depends on. A damaged one is returned with an empty value instead of stopping the node.
 
-import type { StoreEntry } from "../../src/fragment/store.js";
-import { type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
+import { type Bytes, emptyBytes } from "../../src/base/kernel/bytes.js";
+import type { StoreEntry } from "../../src/data/fragment/store.js";
 import type { Bounds, Disk } from "./disk.js";
 import type { Layer } from "./overlay.js";
 import { rangeIn } from "./reads.js";

@@ -2,7 +2,7 @@
 
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { syncFolder } from "../platform/durable-file.js";
 import { loadHash } from "../platform/hash.js";
 import { canInspectCache } from "../platform/page-cache.js";

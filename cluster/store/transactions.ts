@@ -2,7 +2,7 @@
 // - A transaction is prepared before it begins, because lmdb would commit a partial one after an exception.
 
 import type { RootDatabase } from "lmdb";
-import type { StoreWrite } from "../../src/kernel/effect.js";
+import type { StoreWrite } from "../../src/base/kernel/effect.js";
 
 export type Database = RootDatabase<Buffer, Buffer>;
 

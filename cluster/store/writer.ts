@@ -5,9 +5,9 @@
 // - Applying the redo record to the file is therefore always correct, which is what release 0.3 does when it starts.
 
 import { setImmediate as turnPassed } from "node:timers/promises";
-import { rowKeyspace } from "../../src/fragment/layout.js";
-import { type Bytes, byteText } from "../../src/kernel/bytes.js";
-import type { StoreSpan, StoreWrite } from "../../src/kernel/effect.js";
+import { type Bytes, byteText } from "../../src/base/kernel/bytes.js";
+import type { StoreSpan, StoreWrite } from "../../src/base/kernel/effect.js";
+import { rowKeyspace } from "../../src/data/fragment/layout.js";
 import { checksumBytes, writeChecksum } from "./checksum.js";
 import type { StoreDigests } from "./digests.js";
 import type { Disk } from "./disk.js";

@@ -1,7 +1,7 @@
 // Zstandard (RFC 8878) as WebAssembly. Node 20 has none built in, and its zlib takes twice as long for a row.
 
 import { createRequire } from "node:module";
-import { type Bytes, emptyBytes } from "../../src/kernel/bytes.js";
+import { type Bytes, emptyBytes } from "../../src/base/kernel/bytes.js";
 import { tuning } from "./tuning.js";
 
 export interface Zstd {

@@ -1,9 +1,9 @@
 // Compares the limits of an external NATS account with what the cluster needs, before any stream is created.
 
 import { logTuning } from "../../actors/leader/tuning.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { fieldsOf } from "../../src/kernel/fields.js";
-import { streams } from "../../src/names/subjects.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
+import { streams } from "../../src/base/names/subjects.js";
 import { type Account, readAccount } from "../nats-server/account.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { numberOf } from "../runtime/jetstream.js";

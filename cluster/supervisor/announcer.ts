@@ -1,9 +1,9 @@
 // Notifies the leaders that a host's process or thread has exited, so that they need not wait for its lease to expire.
 // The message is repeated in case an election is in progress; leaders ignore duplicates.
 
-import { pack } from "../../src/kernel/msgpack.js";
-import { subjects } from "../../src/names/subjects.js";
-import type { HostDied } from "../../src/protocol/control.js";
+import type { HostDied } from "../../src/api/protocol/control.js";
+import { pack } from "../../src/base/kernel/msgpack.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import { checksumLine } from "../runtime/checksum.js";
 import type { Connection } from "../runtime/connection.js";
 

@@ -5,11 +5,11 @@
 import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
-import { pack } from "../../src/kernel/msgpack.js";
-import { streams, subjects } from "../../src/names/subjects.js";
-import type { PeerRequest } from "../../src/protocol/peer.js";
+import type { PeerRequest } from "../../src/api/protocol/peer.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
+import { pack } from "../../src/base/kernel/msgpack.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
 import { openConnection } from "../runtime/connection.js";
 import { type Inbox, openInbox } from "../runtime/inbox.js";
 import { callApiLater, numberOf } from "../runtime/jetstream.js";

@@ -6,7 +6,7 @@
 
 import { randomBytes } from "node:crypto";
 import { mkdir } from "node:fs/promises";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { createPublications } from "../changes/publications.js";
 import { openPage } from "../dashboard/page.js";
 import { openLogins } from "../logins/logins.js";

@@ -5,8 +5,8 @@
 import { link, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { valueOfJson } from "../../src/kernel/json-text.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
 import { takeKernelLock } from "./kernel-lock.js";
 import { processMark } from "./process-mark.js";
 

@@ -4,7 +4,7 @@
 // - A step may therefore be repeated and must be idempotent.
 
 import * as z from "zod";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { writePrivate } from "../nats-server/credentials.js";
 
 export type FolderContent = Readonly<Record<string, unknown>>;

@@ -3,8 +3,8 @@
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
-import { valueOfJson } from "../../src/kernel/json-text.js";
-import { maxLocalNodes } from "../../src/options/declarations.js";
+import { maxLocalNodes } from "../../src/api/options/declarations.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
 import { writePrivate } from "../nats-server/credentials.js";
 import type { StartOptions } from "./options.js";
 

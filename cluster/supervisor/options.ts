@@ -1,10 +1,10 @@
-// Decodes the start options (`src/options/declarations.ts`) and rejects those that contradict each other.
+// Decodes the start options (`src/api/options/declarations.ts`) and rejects those that contradict each other.
 // Options that the data folder fixes stay undefined unless they are given.
 
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import type { Fields } from "../../src/kernel/fields.js";
-import { fixedByFolder, nodeRange } from "../../src/options/declarations.js";
-import { declaredOptions, decodeValues, type OptionValues } from "../../src/options/derived.js";
+import { fixedByFolder, nodeRange } from "../../src/api/options/declarations.js";
+import { declaredOptions, decodeValues, type OptionValues } from "../../src/api/options/derived.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import type { Fields } from "../../src/base/kernel/fields.js";
 import { validatePageAddress } from "../dashboard/address.js";
 import type { Layout } from "../nats-server/layout.js";
 

@@ -4,7 +4,7 @@
 import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
-import { valueOfJson } from "../../src/kernel/json-text.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
 import { writePrivate } from "../nats-server/credentials.js";
 import { until } from "../nats-server/until.js";
 import { processMark } from "./process-mark.js";

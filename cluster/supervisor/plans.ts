@@ -3,10 +3,10 @@
 import { join } from "node:path";
 import { logTuning } from "../../actors/leader/tuning.js";
 import { defaultVerifyRate } from "../../actors/node/verify.js";
-import { defaultTiming } from "../../src/config/limits.js";
-import { protocolVersion } from "../../src/config/versions.js";
-import { defaultCopyBounds } from "../../src/fragment/copy-rate.js";
-import { hostSettingsOf } from "../../src/options/derived.js";
+import { hostSettingsOf } from "../../src/api/options/derived.js";
+import { defaultTiming } from "../../src/base/config/limits.js";
+import { protocolVersion } from "../../src/base/config/versions.js";
+import { defaultCopyBounds } from "../../src/data/fragment/copy-rate.js";
 import type { HostSpec, Role } from "../host/spec.js";
 import { severalServers } from "../nats-server/access.js";
 import { serverFolder } from "../nats-server/disks.js";

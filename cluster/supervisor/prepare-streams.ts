@@ -1,8 +1,8 @@
 // The step of a start that creates or checks the streams. External servers are checked first for account limits and
 // for another cluster.
 
-import { ok, type Result } from "../../src/kernel/fault.js";
-import { streams } from "../../src/names/subjects.js";
+import { ok, type Result } from "../../src/base/kernel/fault.js";
+import { streams } from "../../src/base/names/subjects.js";
 import { type EngineAccess, severalServers } from "../nats-server/access.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { raiseCopies } from "../runtime/stream-copies.js";

@@ -4,8 +4,8 @@
 // - So is a lost ledger that needs an operator, because `foreshard recover` works on the running cluster.
 
 import * as z from "zod";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { recoveryAnswer } from "../../src/protocol/recovery-status.js";
+import { recoveryAnswer } from "../../src/api/protocol/recovery-status.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { until } from "../nats-server/until.js";
 import { askCluster, missingNode, nodesAnswer } from "../runtime/ask-cluster.js";
 import type { Inbox } from "../runtime/inbox.js";

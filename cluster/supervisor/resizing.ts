@@ -3,7 +3,7 @@
 // - The last nodes are the ones removed. Each is stopped only once it has been drained and holds no replica.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import type { Resized } from "../client/growth.js";
 import { askCluster } from "../runtime/ask-cluster.js";
 import { IncidentReporter } from "../runtime/incident-reporter.js";

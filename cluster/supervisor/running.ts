@@ -1,6 +1,6 @@
 // The handle for inspecting and stopping a cluster started in this process.
 
-import type { Result } from "../../src/kernel/fault.js";
+import type { Result } from "../../src/base/kernel/fault.js";
 
 interface RunningHostLine {
   readonly id: string;

@@ -1,6 +1,6 @@
 // Starts the cluster's NATS servers or connects to external ones, and turns their events into operator notices.
 
-import { ok, type Result } from "../../src/kernel/fault.js";
+import { ok, type Result } from "../../src/base/kernel/fault.js";
 import { accessToEngine, accessToExternal, accessToFormingCluster, type EngineAccess } from "../nats-server/access.js";
 import { type Engine, type EngineOptions, startEngine } from "../nats-server/nats-server.js";
 import { tlsFilesOf } from "../nats-server/tls.js";

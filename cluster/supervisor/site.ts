@@ -1,7 +1,7 @@
 // What a supervisor keeps while its hosts are stopped for growth: the data folder, the log and the NATS servers.
 
 import { join } from "node:path";
-import { ok, type Result } from "../../src/kernel/fault.js";
+import { ok, type Result } from "../../src/base/kernel/fault.js";
 import { openLog } from "../host/log.js";
 import type { EngineAccess } from "../nats-server/access.js";
 import type { Log } from "../platform/log.js";

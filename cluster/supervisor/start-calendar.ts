@@ -2,8 +2,8 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { faultIn } from "../../actors/router/faults.js";
-import { type CalendarDays, daysOf } from "../../src/calendar/days.js";
-import { ok, type Result } from "../../src/kernel/fault.js";
+import { ok, type Result } from "../../src/base/kernel/fault.js";
+import { type CalendarDays, daysOf } from "../../src/prediction/calendar/days.js";
 import { clusterRange, readCalendarFile } from "../platform/calendar-file.js";
 import { askCluster } from "../runtime/ask-cluster.js";
 import type { Inbox } from "../runtime/inbox.js";

@@ -1,7 +1,7 @@
 // The supervisor's tuning values, and the relations between them.
 
 import { leaderTuning } from "../../actors/leader/tuning.js";
-import { invariant } from "../../src/kernel/invariant.js";
+import { invariant } from "../../src/base/kernel/invariant.js";
 import { thresholds } from "../monitoring/tuning.js";
 
 export const supervisorTuning = {

@@ -3,13 +3,13 @@
 // second step, which also fences older control hosts that are still running.
 
 import * as z from "zod";
-import { baseClusterVersion, protocolVersion, supports, tooOldMessage } from "../../src/config/versions.js";
-import type { ReadOutcome } from "../../src/kernel/effect.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { fieldsOf } from "../../src/kernel/fields.js";
-import { decodeVersionRecord, versionLog } from "../../src/ledger/version-record.js";
-import { legacyIncarnation, partitionsWithNotice } from "../../src/legacy/processes.js";
-import { streams } from "../../src/names/subjects.js";
+import { baseClusterVersion, protocolVersion, supports, tooOldMessage } from "../../src/base/config/versions.js";
+import type { ReadOutcome } from "../../src/base/kernel/effect.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
+import { streams } from "../../src/base/names/subjects.js";
+import { decodeVersionRecord, versionLog } from "../../src/control/ledger/version-record.js";
+import { legacyIncarnation, partitionsWithNotice } from "../../src/data/legacy/processes.js";
 import { until } from "../nats-server/until.js";
 import type { Log } from "../platform/log.js";
 import { askCluster } from "../runtime/ask-cluster.js";

@@ -2,7 +2,7 @@
 // the forecasts, of which there is one for each series and slot.
 
 import { leadOf, type Series } from "../../actors/backtest/demand.js";
-import { dayMs } from "../../src/text/time-zone.js";
+import { dayMs } from "../../src/base/text/time-zone.js";
 import type { Trial } from "./jobs.js";
 
 const maxForecasts = 8640;

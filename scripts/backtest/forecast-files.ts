@@ -63,7 +63,7 @@ export async function forecastFilesOf(
 
 /** Hashes the installed forecasting code, since other versions give other results. */
 async function addCode(hash: Hash): Promise<void> {
-  const folder = fileURLToPath(new URL("../../src/forecast", import.meta.url));
+  const folder = fileURLToPath(new URL("../../src/prediction/forecast", import.meta.url));
   const files = (await readdir(folder, { recursive: true })).filter((name) => name.endsWith(".js")).sort();
   for (const name of files) hash.update(await readFile(join(folder, name)));
 }

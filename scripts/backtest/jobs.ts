@@ -13,7 +13,7 @@ import {
 import { type RunShape, runBacktest } from "../../actors/backtest/run.js";
 import type { Outcome } from "../../actors/backtest/score.js";
 import { loadHash } from "../../cluster/platform/hash.js";
-import type { Policy } from "../../src/config/policy.js";
+import type { Policy } from "../../src/base/config/policy.js";
 import { forecastFilesOf } from "./forecast-files.js";
 
 export const maxStaticNodes = 64;

@@ -4,8 +4,8 @@ import { hourMs, type NodeRun, type Scenario } from "../../actors/backtest/nodes
 import { percent } from "../../actors/backtest/nodes/recommendation.js";
 import type { Tuned } from "../../actors/backtest/nodes/rivals.js";
 import { type Frontiers, overloadShareOf, type Study } from "../../actors/backtest/nodes/study.js";
-import { formatDuration } from "../../src/text/duration.js";
-import { dayMs } from "../../src/text/time-zone.js";
+import { formatDuration } from "../../src/base/text/duration.js";
+import { dayMs } from "../../src/base/text/time-zone.js";
 import { chart } from "../plot/chart.js";
 import { policyColours } from "../plot/page.js";
 import { scatter } from "../plot/scatter.js";

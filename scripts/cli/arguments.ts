@@ -2,10 +2,10 @@
 
 import type { AggregateSpec, Filter, Key } from "../../cluster/client/index.js";
 import type { GroupSpec, OrderBy } from "../../cluster/client/table-types.js";
-import { fromJson } from "../../src/query/json.js";
-import { readInstant } from "../../src/table/instant.js";
-import { readBoolean } from "../../src/text/boolean.js";
-import { readJsonWithBigInts } from "../../src/text/json.js";
+import { readBoolean } from "../../src/base/text/boolean.js";
+import { readJsonWithBigInts } from "../../src/base/text/json.js";
+import { fromJson } from "../../src/data/query/json.js";
+import { readInstant } from "../../src/data/table/instant.js";
 import { UsageError } from "./failure.js";
 
 /** Parses a JSON array, number, object or quoted string. Anything else is taken as a literal string. */

@@ -2,12 +2,12 @@
 
 import { defaultStepMs } from "../../actors/backtest/nodes/model.js";
 import { FaultError } from "../../cluster/client/index.js";
-import { decodePolicy } from "../../src/config/policy.js";
-import { fault } from "../../src/kernel/fault.js";
-import type { LoadHistory } from "../../src/load/load-history.js";
-import { align } from "../../src/recorded/align.js";
-import { formatDuration } from "../../src/text/duration.js";
-import { dayMs } from "../../src/text/time-zone.js";
+import { decodePolicy } from "../../src/base/config/policy.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { formatDuration } from "../../src/base/text/duration.js";
+import { dayMs } from "../../src/base/text/time-zone.js";
+import type { LoadHistory } from "../../src/prediction/load/load-history.js";
+import { align } from "../../src/prediction/recorded/align.js";
 import { clusterFlagsOf, daysOf, type Flags, gapsOf } from "./backtest-flags.js";
 import type { Subject } from "./backtest-scaling.js";
 import { calendarFor } from "./calendar-options.js";

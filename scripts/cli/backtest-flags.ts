@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { resizeDefaults } from "../../actors/backtest/nodes/resize-cost.js";
-import { type GapKind, gapKinds } from "../../src/recorded/align.js";
+import { type GapKind, gapKinds } from "../../src/prediction/recorded/align.js";
 import { type PolicyName, policyNames } from "../backtest/jobs.js";
 import { listArgument } from "./arguments.js";
 import { type CalendarFlags, withCalendar } from "./calendar-options.js";

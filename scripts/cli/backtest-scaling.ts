@@ -5,10 +5,10 @@ import { allowedViolations, defaultStepMs, type Scenario, storageNodesOf } from 
 import { type ResizeCost, resizeCostOf, resizeLasting } from "../../actors/backtest/nodes/resize-cost.js";
 import { learningStepsOf } from "../../actors/backtest/nodes/study.js";
 import { FaultError } from "../../cluster/client/index.js";
-import { decodePolicy } from "../../src/config/policy.js";
-import type { SpecialCalendar } from "../../src/forecast/calendar.js";
-import { defaultOverloadBudget, reactiveTarget } from "../../src/scaling/settings.js";
-import { dayMs } from "../../src/text/time-zone.js";
+import { decodePolicy } from "../../src/base/config/policy.js";
+import { dayMs } from "../../src/base/text/time-zone.js";
+import type { SpecialCalendar } from "../../src/prediction/forecast/calendar.js";
+import { defaultOverloadBudget, reactiveTarget } from "../../src/prediction/scaling/settings.js";
 import { type Flags, gib, maxNodes, number, optionalNumber } from "./backtest-flags.js";
 import { UsageError } from "./failure.js";
 import { policyChange } from "./policy-fields.js";

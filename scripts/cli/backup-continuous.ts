@@ -2,14 +2,14 @@
 
 import { hostname } from "node:os";
 import { resolve } from "node:path";
+import { readCatalog } from "../../cluster/backup/continuous/catalog.js";
+import { type Coverage, timeText } from "../../cluster/backup/continuous/coverage.js";
+import { type ContinuousOptions, runContinuousBackup } from "../../cluster/backup/continuous/run.js";
+import { runWithStandby } from "../../cluster/backup/continuous/standby.js";
 import { FaultError } from "../../cluster/client/index.js";
-import { fault } from "../../src/kernel/fault.js";
-import { isRestorable } from "../../src/ledger/backup-reports.js";
-import { readDuration } from "../../src/text/duration.js";
-import { readCatalog } from "../backup/continuous/catalog.js";
-import { type Coverage, timeText } from "../backup/continuous/coverage.js";
-import { type ContinuousOptions, runContinuousBackup } from "../backup/continuous/run.js";
-import { runWithStandby } from "../backup/continuous/standby.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { readDuration } from "../../src/base/text/duration.js";
+import { isRestorable } from "../../src/control/ledger/backup-reports.js";
 import { UsageError } from "./failure.js";
 import { note, write, writeJson } from "./output.js";
 import { type CommonOptions, withClient } from "./session.js";

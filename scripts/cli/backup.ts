@@ -2,16 +2,16 @@
 
 import { constants, setPriority } from "node:os";
 import type { Command } from "commander";
+import { readCheckpoint } from "../../cluster/backup/backup-checkpoint.js";
+import { timeText } from "../../cluster/backup/continuous/coverage.js";
+import { type CheckOptions, checkRestore, type Restored, restoreBackup } from "../../cluster/backup/restore.js";
+import { checkClusterFiles, type RestoredSettings } from "../../cluster/backup/restore-cluster.js";
+import { checkWholeRestore, restoreSettingsOnly, restoreWhole } from "../../cluster/backup/restore-whole.js";
+import { keyError, keyVariable } from "../../cluster/backup/storage/encryption.js";
+import { isInBucket } from "../../cluster/backup/storage/location.js";
+import { type BackupOptions, takeBackup } from "../../cluster/backup/take.js";
 import { type Client, connect, FaultError } from "../../cluster/client/index.js";
-import { fault } from "../../src/kernel/fault.js";
-import { readCheckpoint } from "../backup/backup-checkpoint.js";
-import { timeText } from "../backup/continuous/coverage.js";
-import { type CheckOptions, checkRestore, type Restored, restoreBackup } from "../backup/restore.js";
-import { checkClusterFiles, type RestoredSettings } from "../backup/restore-cluster.js";
-import { checkWholeRestore, restoreSettingsOnly, restoreWhole } from "../backup/restore-whole.js";
-import { keyError, keyVariable } from "../backup/storage/encryption.js";
-import { isInBucket } from "../backup/storage/location.js";
-import { type BackupOptions, takeBackup } from "../backup/take.js";
+import { fault } from "../../src/base/kernel/fault.js";
 import { gather, listArgument } from "./arguments.js";
 import { backUpContinuously, forgetBackup, retention } from "./backup-continuous.js";
 import { UsageError } from "./failure.js";

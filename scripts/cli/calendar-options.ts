@@ -2,9 +2,9 @@
 
 import type { Command } from "commander";
 import { readCalendarFile } from "../../cluster/platform/calendar-file.js";
-import type { SpecialCalendar } from "../../src/forecast/calendar.js";
-import type { Samples } from "../../src/forecast/replay.js";
-import { dayMs } from "../../src/text/time-zone.js";
+import { dayMs } from "../../src/base/text/time-zone.js";
+import type { SpecialCalendar } from "../../src/prediction/forecast/calendar.js";
+import type { Samples } from "../../src/prediction/forecast/replay.js";
 import { UsageError } from "./failure.js";
 import { note } from "./output.js";
 

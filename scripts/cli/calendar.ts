@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { clusterRange, readCalendarFile } from "../../cluster/platform/calendar-file.js";
-import { daysOf } from "../../src/calendar/days.js";
+import { daysOf } from "../../src/prediction/calendar/days.js";
 import { timeZoneHelp } from "./calendar-options.js";
 import { UsageError } from "./failure.js";
 import { commandOf } from "./operation-command.js";

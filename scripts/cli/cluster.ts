@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import type { Client } from "../../cluster/client/index.js";
 import { incidentSentence } from "../../cluster/monitoring/messages/incidents.js";
-import { baseClusterVersion } from "../../src/config/versions.js";
+import { baseClusterVersion } from "../../src/base/config/versions.js";
 import { commandOf } from "./operation-command.js";
 import { note, write, writeJson, writeList, writeTable } from "./output.js";
 import { acting, type CommonOptions, withClient, withCommon } from "./session.js";

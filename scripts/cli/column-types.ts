@@ -1,8 +1,6 @@
 // Infers the types of CSV columns. A type applies to a whole column, and surprising choices are reported.
 
-import { createTimestampReader, type DateOrder } from "../../src/recorded/timestamps.js";
-import { readInstant } from "../../src/table/instant.js";
-import type { CsvRecord } from "../../src/text/csv.js";
+import type { CsvRecord } from "../../src/base/text/csv.js";
 import {
   createNumberColumn,
   isNumber,
@@ -12,7 +10,9 @@ import {
   pointFormat,
   readNumber,
   roundsDigits,
-} from "../../src/text/number.js";
+} from "../../src/base/text/number.js";
+import { readInstant } from "../../src/data/table/instant.js";
+import { createTimestampReader, type DateOrder } from "../../src/prediction/recorded/timestamps.js";
 import { counted } from "./counted.js";
 import { type CellType, isMissing } from "./csv-typing.js";
 

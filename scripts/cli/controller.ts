@@ -6,9 +6,9 @@ import { type Client, connect, FaultError } from "../../cluster/client/index.js"
 import { openScaleApi } from "../../cluster/scaling/kubernetes-api.js";
 import { type ClusterState, podController } from "../../cluster/scaling/pod-controller.js";
 import { figuresIn } from "../../cluster/scaling/scaler.js";
-import { protectedNodes } from "../../src/config/policy.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { isName } from "../../src/names/subjects.js";
+import { protectedNodes } from "../../src/base/config/policy.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { isName } from "../../src/base/names/subjects.js";
 import { faultOf, UsageError } from "./failure.js";
 import { jsonText, write } from "./output.js";
 import { acting, addressFor, type CommonOptions, withCommonButDeadline } from "./session.js";

@@ -3,12 +3,12 @@
 // - Arrays, objects and bytes are JSON with a trailing space. A string that already has this form gets one more space.
 // The format is recognised by its first header cell, "key", which is quoted although it need not be.
 
-import { fromJson, toExactJson } from "../../src/query/json.js";
-import { isFields } from "../../src/query/value.js";
-import { readInstant } from "../../src/table/instant.js";
-import type { CsvRecord } from "../../src/text/csv.js";
-import { readJson } from "../../src/text/json.js";
-import { isNumber } from "../../src/text/number.js";
+import type { CsvRecord } from "../../src/base/text/csv.js";
+import { readJson } from "../../src/base/text/json.js";
+import { isNumber } from "../../src/base/text/number.js";
+import { fromJson, toExactJson } from "../../src/data/query/json.js";
+import { isFields } from "../../src/data/query/value.js";
+import { readInstant } from "../../src/data/table/instant.js";
 
 const special = /^\s|\s$|[",;\t|\r\n]/;
 

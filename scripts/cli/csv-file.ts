@@ -1,8 +1,8 @@
 // Streams a CSV file, detecting its layout. Every record returned has as many cells as the header.
 
 import { textOr } from "../../cluster/platform/text-file.js";
-import { type CsvRecord, createCsvParser } from "../../src/text/csv.js";
-import { headerCells, layoutOf } from "../../src/text/csv-layout.js";
+import { type CsvRecord, createCsvParser } from "../../src/base/text/csv.js";
+import { headerCells, layoutOf } from "../../src/base/text/csv-layout.js";
 import { counted } from "./counted.js";
 
 export interface CsvFile {

@@ -1,7 +1,7 @@
 // Distinguishes SQL NULL from strings in the text columns of a CSV file. Databases write NULL unquoted (PostgreSQL and
 // SQLite as an empty cell, MySQL as \N or NULL) and quote strings that look the same. NULL becomes an absent field.
 
-import type { CsvRecord } from "../../src/text/csv.js";
+import type { CsvRecord } from "../../src/base/text/csv.js";
 import type { Column } from "./csv-columns.js";
 
 interface Spellings {

@@ -1,13 +1,13 @@
 // Converts CSV records to rows. Column types are inferred before the first row is returned: from all records of a file,
 // or from the first thousand of a stream.
 
+import type { SourceRow } from "../../cluster/bulk/row-check.js";
 import type { KeyTypeName, TableInfo } from "../../cluster/client/index.js";
-import { createTimestampReader } from "../../src/recorded/timestamps.js";
-import type { KeyValue } from "../../src/table/table.js";
-import type { CsvRecord } from "../../src/text/csv.js";
-import { pointFormat } from "../../src/text/number.js";
-import type { Parsed } from "../../src/text/parsed.js";
-import type { SourceRow } from "../rows/row-check.js";
+import type { CsvRecord } from "../../src/base/text/csv.js";
+import { pointFormat } from "../../src/base/text/number.js";
+import type { Parsed } from "../../src/base/text/parsed.js";
+import type { KeyValue } from "../../src/data/table/table.js";
+import { createTimestampReader } from "../../src/prediction/recorded/timestamps.js";
 import { type ColumnTypes, createColumnTypes, type DecidedTypes, type RequestedColumn } from "./column-types.js";
 import { readExactCell } from "./csv-cells.js";
 import { type Column, type Columns, columnsOf, headOf } from "./csv-columns.js";

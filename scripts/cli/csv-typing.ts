@@ -3,13 +3,19 @@
 // - A number that would lose digits is rejected.
 
 import type { KeyTypeName } from "../../cluster/client/index.js";
-import type { TimestampReader } from "../../src/recorded/timestamps.js";
-import { readInstant } from "../../src/table/instant.js";
-import type { KeyValue } from "../../src/table/table.js";
-import { readBoolean } from "../../src/text/boolean.js";
-import { readJson } from "../../src/text/json.js";
-import { losesDigits, type NumberFormat, normalizeNumber, readNumber, roundsDigits } from "../../src/text/number.js";
-import { type Parsed, parsed, parseError } from "../../src/text/parsed.js";
+import { readBoolean } from "../../src/base/text/boolean.js";
+import { readJson } from "../../src/base/text/json.js";
+import {
+  losesDigits,
+  type NumberFormat,
+  normalizeNumber,
+  readNumber,
+  roundsDigits,
+} from "../../src/base/text/number.js";
+import { type Parsed, parsed, parseError } from "../../src/base/text/parsed.js";
+import { readInstant } from "../../src/data/table/instant.js";
+import type { KeyValue } from "../../src/data/table/table.js";
+import type { TimestampReader } from "../../src/prediction/recorded/timestamps.js";
 import { listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
 

@@ -1,4 +1,4 @@
-// Predicts whether the remaining nodes can take a drained node's replicas. Mirrors `src/placement/repair.ts`: a replica
+// Predicts whether the remaining nodes can take a drained node's replicas. Mirrors `src/control/placement/repair.ts`: a replica
 // with no destination is dropped, unless fewer than two would remain.
 
 import type { FragmentInfo, NodeInfo } from "../../cluster/client/index.js";

@@ -4,8 +4,8 @@
 // may also be in S3.
 
 import type { Command } from "commander";
-import { localPathError } from "../../src/text/local-path.js";
-import { isBucketUrl } from "../backup/storage/location.js";
+import { isBucketUrl } from "../../cluster/backup/storage/location.js";
+import { localPathError } from "../../src/base/text/local-path.js";
 import { UsageError } from "./failure.js";
 
 const hint = "is a shell variable not set?";

@@ -2,10 +2,10 @@
 
 import type { Command } from "commander";
 import type { ExpectedLoad, ExpectOptions, PreparationStep, ProfileInfo } from "../../cluster/client/index.js";
-import { sizeText } from "../../src/storage/texts.js";
-import { formatDuration } from "../../src/text/duration.js";
-import { pointFormat, readNumber } from "../../src/text/number.js";
-import { dateTimeText, timeZoneNamed } from "../../src/text/time-zone.js";
+import { formatDuration } from "../../src/base/text/duration.js";
+import { pointFormat, readNumber } from "../../src/base/text/number.js";
+import { dateTimeText, timeZoneNamed } from "../../src/base/text/time-zone.js";
+import { sizeText } from "../../src/control/storage/texts.js";
 import { gather, listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
 import { commandOf } from "./operation-command.js";

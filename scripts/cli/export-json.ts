@@ -1,7 +1,7 @@
 // Formats rows losslessly as NDJSON or as a JSON array.
 
 import type { Row, TableInfo } from "../../cluster/client/index.js";
-import { toExactJson } from "../../src/query/json.js";
+import { toExactJson } from "../../src/data/query/json.js";
 import type { Lines } from "./export-csv.js";
 import { escaped } from "./terminal.js";
 

@@ -3,9 +3,9 @@
 
 import { rm, stat } from "node:fs/promises";
 import * as z from "zod";
+import { readChecked, writeChecked } from "../../cluster/backup/manifest.js";
+import { bulkPageRows, readPagesWithCursors } from "../../cluster/bulk/row-reader.js";
 import type { Client, ScanOptions, TableInfo } from "../../cluster/client/index.js";
-import { readChecked, writeChecked } from "../backup/manifest.js";
-import { bulkPageRows, readPagesWithCursors } from "../rows/row-reader.js";
 import { csvLines, type Lines } from "./export-csv.js";
 import { arrayLines, ndjsonLines } from "./export-json.js";
 import { draftOf, FileSink, standardOutput } from "./export-sink.js";

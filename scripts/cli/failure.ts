@@ -1,7 +1,7 @@
 // Reports a command's failure as a message, a fault code, a hint and an exit code, never as a stack trace.
 
 import { FaultError } from "../../cluster/client/index.js";
-import { type Fault, type FaultCode, fault } from "../../src/kernel/fault.js";
+import { type Fault, type FaultCode, fault } from "../../src/base/kernel/fault.js";
 import { escaped, visible } from "./terminal.js";
 
 export const exitCodes = { ok: 0, fault: 1, usage: 2 } as const;

@@ -10,8 +10,8 @@ import {
   type GrowthState,
 } from "../../cluster/client/index.js";
 import { folderKeyOf } from "../../cluster/supervisor/growth/join-file.js";
-import { limits } from "../../src/config/limits.js";
-import { fault } from "../../src/kernel/fault.js";
+import { limits } from "../../src/base/config/limits.js";
+import { fault } from "../../src/base/kernel/fault.js";
 import { UsageError } from "./failure.js";
 import { commandOf } from "./operation-command.js";
 import { note, write, writeJson } from "./output.js";

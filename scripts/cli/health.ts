@@ -9,8 +9,8 @@ import {
   overloadLines,
   verdictLines,
 } from "../../cluster/monitoring/messages/health.js";
-import { delayedVerdict, unknownVerdict } from "../../src/health/verdict.js";
-import { storageSentences } from "../../src/storage/texts.js";
+import { delayedVerdict, unknownVerdict } from "../../src/control/health/verdict.js";
+import { storageSentences } from "../../src/control/storage/texts.js";
 import { exitCodes } from "./failure.js";
 import { commandOf } from "./operation-command.js";
 import { write, writeJson, writeList } from "./output.js";

@@ -1,10 +1,10 @@
 // Finds rows of a file that would violate a unique index if the file were written from top to bottom.
 
+import { atRow, type CheckedRow } from "../../cluster/bulk/row-check.js";
+import { type IndexShape, uniqueValuesOf } from "../../cluster/bulk/unique-values.js";
 import type { TableInfo } from "../../cluster/client/index.js";
-import { byteText } from "../../src/kernel/bytes.js";
-import { fault } from "../../src/kernel/fault.js";
-import { atRow, type CheckedRow } from "../rows/row-check.js";
-import { type IndexShape, uniqueValuesOf } from "../rows/unique-values.js";
+import { byteText } from "../../src/base/kernel/bytes.js";
+import { fault } from "../../src/base/kernel/fault.js";
 
 /** Limit on the values tracked. Duplicates among further values are detected by the cluster during the import. */
 const maxValues = 1_000_000;

@@ -1,10 +1,10 @@
 // Finds the fields of an import that a query can name only in quotes, and turns names with dots into nested objects.
 
-import { limits } from "../../src/config/limits.js";
-import type { Fields } from "../../src/kernel/fields.js";
-import { parsePath } from "../../src/query/path.js";
-import { isFields } from "../../src/query/value.js";
-import type { SourceRow } from "../rows/row-check.js";
+import type { SourceRow } from "../../cluster/bulk/row-check.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Fields } from "../../src/base/kernel/fields.js";
+import { parsePath } from "../../src/data/query/path.js";
+import { isFields } from "../../src/data/query/value.js";
 import { badRow } from "./source-rows.js";
 
 const maxNamesShown = 5;

@@ -2,22 +2,22 @@
 // written, so errors in it leave the table untouched. A large file is written in key order.
 
 import type { Command } from "commander";
+import { readIndexes, readQuotas } from "../../cluster/backup/settings.js";
+import { PutCharges } from "../../cluster/backup/tenants/quota-check.js";
+import { loadFragmentMap } from "../../cluster/bulk/fragment-map.js";
+import { atRow, type CheckedRow, createRowCheck, type RowCheck } from "../../cluster/bulk/row-check.js";
+import { RowSorter } from "../../cluster/bulk/row-sorter.js";
+import { createRowWriter, type RowWriter } from "../../cluster/bulk/row-writer.js";
+import { createSeenKeys, type SeenKeys } from "../../cluster/bulk/seen-keys.js";
+import { confirmTable, identifyTable, type TableIdentity } from "../../cluster/bulk/table-identity.js";
+import { createTableRule, hasExpired } from "../../cluster/bulk/table-rules.js";
+import type { IndexShape } from "../../cluster/bulk/unique-values.js";
+import { WriteOrder } from "../../cluster/bulk/write-order.js";
 import { type Client, FaultError, type TableInfo } from "../../cluster/client/index.js";
 import { loadHash } from "../../cluster/platform/hash.js";
-import { limits } from "../../src/config/limits.js";
-import { fault } from "../../src/kernel/fault.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import { readIndexes, readQuotas } from "../backup/settings.js";
-import { loadFragmentMap } from "../rows/fragment-map.js";
-import { atRow, type CheckedRow, createRowCheck, type RowCheck } from "../rows/row-check.js";
-import { RowSorter } from "../rows/row-sorter.js";
-import { createRowWriter, type RowWriter } from "../rows/row-writer.js";
-import { createSeenKeys, type SeenKeys } from "../rows/seen-keys.js";
-import { confirmTable, identifyTable, type TableIdentity } from "../rows/table-identity.js";
-import { createTableRule, hasExpired } from "../rows/table-rules.js";
-import type { IndexShape } from "../rows/unique-values.js";
-import { WriteOrder } from "../rows/write-order.js";
-import { PutCharges } from "../tenants/quota-check.js";
+import { limits } from "../../src/base/config/limits.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
 import { listArgument } from "./arguments.js";
 import { counted } from "./counted.js";
 import { openCsvRows } from "./csv-rows.js";

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { CreateIndexOptions, IndexInfo } from "../../cluster/client/index.js";
-import { parsePath, pathText } from "../../src/query/path.js";
+import { parsePath, pathText } from "../../src/data/query/path.js";
 import { listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
 import { interruptible } from "./long-operation.js";

@@ -1,6 +1,6 @@
 // Exact number conversion and per-field reporting, shared by the MongoDB and DynamoDB JSON readers.
 
-import { roundsDigits } from "../../src/text/number.js";
+import { roundsDigits } from "../../src/base/text/number.js";
 
 export interface Conversion {
   /** Whether `--types` names the field. Its numbers are then passed on as text, to be read as that type. */

@@ -1,8 +1,8 @@
 // Splits the output of `aws dynamodb scan` or `query`, {"Items": [...], ...}, into items. The output is one JSON value
 // of any size, or one per page, so only the current item is held in memory.
 
-import type { JsonSplitter } from "../../src/text/json-values.js";
-import { type Parsed, parsed, parseError } from "../../src/text/parsed.js";
+import type { JsonSplitter } from "../../src/base/text/json-values.js";
+import { type Parsed, parsed, parseError } from "../../src/base/text/parsed.js";
 import { attributeTypes } from "./json-dynamodb.js";
 
 const otherField = '"(?:Count|ScannedCount|ConsumedCapacity|LastEvaluatedKey)":';

@@ -1,8 +1,8 @@
 // Converts DynamoDB JSON, in which each value is wrapped in its type: {"left": {"N": "17"}}. Sets become lists.
 
-import { limits } from "../../src/config/limits.js";
-import { type Fields, isFields } from "../../src/kernel/fields.js";
-import { fromBase64 } from "../../src/query/base64.js";
+import { limits } from "../../src/base/config/limits.js";
+import { type Fields, isFields } from "../../src/base/kernel/fields.js";
+import { fromBase64 } from "../../src/data/query/base64.js";
 import { type Conversion, exactNumber, mapFields } from "./json-conversion.js";
 
 export const attributeTypes: readonly string[] = ["S", "N", "B", "BOOL", "NULL", "M", "L", "SS", "NS", "BS"];

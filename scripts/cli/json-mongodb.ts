@@ -1,9 +1,9 @@
 // Converts MongoDB Extended JSON, as mongoexport writes it (canonical, relaxed or legacy), to Foreshard's own JSON.
 // Types without a counterpart, such as $minKey or a DBRef, stay objects.
 
-import { limits } from "../../src/config/limits.js";
-import { isFields } from "../../src/kernel/fields.js";
-import { fromBase64 } from "../../src/query/base64.js";
+import { limits } from "../../src/base/config/limits.js";
+import { isFields } from "../../src/base/kernel/fields.js";
+import { fromBase64 } from "../../src/data/query/base64.js";
 import { type Conversion, exactNumber, mapFields } from "./json-conversion.js";
 
 export function fromMongoJson(value: unknown, conversion: Conversion, path = "", depth = 0): unknown {

@@ -1,8 +1,8 @@
 // Parses the objects of a JSON file, and converts the typed values of Foreshard, MongoDB and DynamoDB in them.
 
-import { type Fields, isFields } from "../../src/kernel/fields.js";
-import { fromJson } from "../../src/query/json.js";
-import { firstRoundedNumber, readJsonWithBigInts } from "../../src/text/json.js";
+import { type Fields, isFields } from "../../src/base/kernel/fields.js";
+import { firstRoundedNumber, readJsonWithBigInts } from "../../src/base/text/json.js";
+import { fromJson } from "../../src/data/query/json.js";
 import type { Conversion } from "./json-conversion.js";
 import { fromDynamoJson, isDynamoItem, isIncrementalExport } from "./json-dynamodb.js";
 import { fromMongoJson } from "./json-mongodb.js";

@@ -1,19 +1,19 @@
 // Converts JSON (NDJSON, an array, or concatenated objects) to rows. Without `--key`, each object must have the export
 // format `{"key": …, "doc": {…}}` or a MongoDB `_id`.
 
+import type { SourceRow } from "../../cluster/bulk/row-check.js";
 import type { TableInfo } from "../../cluster/client/index.js";
 import { textOr } from "../../cluster/platform/text-file.js";
-import type { Fields } from "../../src/kernel/fields.js";
-import { isFields } from "../../src/query/value.js";
-import { createTimestampReader } from "../../src/recorded/timestamps.js";
-import { parseInstant } from "../../src/table/instant.js";
-import type { KeyValue } from "../../src/table/table.js";
-import { readJsonWithBigInts } from "../../src/text/json.js";
-import { createJsonSplitter } from "../../src/text/json-values.js";
-import { createLineSplitter } from "../../src/text/lines.js";
-import { pointFormat } from "../../src/text/number.js";
-import type { Parsed } from "../../src/text/parsed.js";
-import type { SourceRow } from "../rows/row-check.js";
+import type { Fields } from "../../src/base/kernel/fields.js";
+import { readJsonWithBigInts } from "../../src/base/text/json.js";
+import { createJsonSplitter } from "../../src/base/text/json-values.js";
+import { createLineSplitter } from "../../src/base/text/lines.js";
+import { pointFormat } from "../../src/base/text/number.js";
+import type { Parsed } from "../../src/base/text/parsed.js";
+import { isFields } from "../../src/data/query/value.js";
+import { parseInstant } from "../../src/data/table/instant.js";
+import type { KeyValue } from "../../src/data/table/table.js";
+import { createTimestampReader } from "../../src/prediction/recorded/timestamps.js";
 import { type CellFormat, readCell } from "./csv-typing.js";
 import { attributeTypes } from "./json-dynamodb.js";
 import { isScanOutput, ScanSplitter, scanHeadChars } from "./json-dynamodb-scan.js";

@@ -4,7 +4,7 @@
 import { constants } from "node:os";
 import { type Client, FaultError, type UserLogin } from "../../cluster/client/index.js";
 import { generatePassword } from "../../cluster/nats-server/credentials.js";
-import { fault } from "../../src/kernel/fault.js";
+import { fault } from "../../src/base/kernel/fault.js";
 import { jsonText, note, write, writeJson } from "./output.js";
 import { openSecretFile, type SecretDestination, standardStream } from "./secret-destination.js";
 import { type CommonOptions, withClient } from "./session.js";

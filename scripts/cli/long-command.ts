@@ -1,7 +1,7 @@
 // Runs a command that may take hours: it shows the progress of each phase, and stops in order on Ctrl-C or SIGTERM.
 
 import { FaultError } from "../../cluster/client/index.js";
-import { fault } from "../../src/kernel/fault.js";
+import { fault } from "../../src/base/kernel/fault.js";
 import { type Progress, startProgress } from "./progress.js";
 
 export interface LongCommand {

@@ -1,8 +1,8 @@
 // Parses the arguments of move commands and formats moves for display.
 
 import type { MoveInfo } from "../../cluster/client/index.js";
-import { partitionOfFragment } from "../../src/names/subjects.js";
-import { formatDuration } from "../../src/text/duration.js";
+import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { formatDuration } from "../../src/base/text/duration.js";
 import { UsageError } from "./failure.js";
 
 /** `users/16`: a table and a fragment's number, as `foreshard fragments` shows it. */

@@ -3,10 +3,10 @@
 
 import { parse } from "node:path";
 import { textOfFile, textOr } from "../../cluster/platform/text-file.js";
-import { isTimeName } from "../../src/recorded/columns.js";
-import { createTimestampReader, type TimestampReader } from "../../src/recorded/timestamps.js";
-import type { CsvRecord } from "../../src/text/csv.js";
-import { parseError } from "../../src/text/parsed.js";
+import type { CsvRecord } from "../../src/base/text/csv.js";
+import { parseError } from "../../src/base/text/parsed.js";
+import { isTimeName } from "../../src/prediction/recorded/columns.js";
+import { createTimestampReader, type TimestampReader } from "../../src/prediction/recorded/timestamps.js";
 import { openCsv } from "./csv-file.js";
 
 export interface Origin {

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import Table from "cli-table3";
-import { toJson } from "../../src/query/json.js";
+import { toJson } from "../../src/data/query/json.js";
 import { escaped, visible } from "./terminal.js";
 
 /** Exits successfully on EPIPE, which is normal when the output is piped to `head`. */

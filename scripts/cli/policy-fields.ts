@@ -1,8 +1,8 @@
 // Parses policy changes (a mode, or dotted field=value pairs) and flattens a policy for display.
 
-import { policyModes } from "../../src/config/policy.js";
-import { freeMode } from "../../src/config/policy-change.js";
-import { currentPolicyName } from "../../src/config/renamed-fields.js";
+import { policyModes } from "../../src/base/config/policy.js";
+import { freeMode } from "../../src/base/config/policy-change.js";
+import { currentPolicyName } from "../../src/base/config/renamed-fields.js";
 import { UsageError } from "./failure.js";
 
 type Change = Record<string, unknown>;

@@ -2,8 +2,8 @@
 
 import type { Command } from "commander";
 import type { QuotaInfo, QuotaUsage } from "../../cluster/client/index.js";
-import { everyTenant } from "../../src/load/tenant-group.js";
-import { readSize } from "../../src/text/size.js";
+import { readSize } from "../../src/base/text/size.js";
+import { everyTenant } from "../../src/prediction/load/tenant-group.js";
 import { listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
 import { commandOf } from "./operation-command.js";

@@ -3,7 +3,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import type { Client } from "../../cluster/client/index.js";
-import type { RecoveryNode, RecoveryStatus } from "../../src/protocol/recovery-status.js";
+import type { RecoveryNode, RecoveryStatus } from "../../src/api/protocol/recovery-status.js";
 import { exitCodes } from "./failure.js";
 import { commandOf } from "./operation-command.js";
 import { write, writeJson, writeTable } from "./output.js";

@@ -3,7 +3,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Command } from "commander";
 import { type Client, FaultError, type RestartState } from "../../cluster/client/index.js";
-import { fault } from "../../src/kernel/fault.js";
+import { fault } from "../../src/base/kernel/fault.js";
 import { UsageError } from "./failure.js";
 import { note, write, writeJson } from "./output.js";
 import { acting, type CommonOptions, withClient, withCommon } from "./session.js";

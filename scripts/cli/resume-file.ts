@@ -5,9 +5,9 @@
 
 import { readFile, rm, stat } from "node:fs/promises";
 import * as z from "zod";
+import { lossSince, type TableIdentity, tableIdentitySchema } from "../../cluster/bulk/table-identity.js";
 import { replaceFile } from "../../cluster/platform/durable-file.js";
-import { valueOfJson } from "../../src/kernel/json-text.js";
-import { lossSince, type TableIdentity, tableIdentitySchema } from "../rows/table-identity.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
 import { UsageError } from "./failure.js";
 
 const schema = z.object({

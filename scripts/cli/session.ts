@@ -6,10 +6,10 @@ import { join, resolve } from "node:path";
 import type { Command } from "commander";
 import * as z from "zod";
 import { type Client, type ConnectOptions, connect, FaultError } from "../../cluster/client/index.js";
-import { fault } from "../../src/kernel/fault.js";
-import { valueOfJson } from "../../src/kernel/json-text.js";
-import { readDuration } from "../../src/text/duration.js";
-import { readSize } from "../../src/text/size.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
+import { readDuration } from "../../src/base/text/duration.js";
+import { readSize } from "../../src/base/text/size.js";
 import { UsageError } from "./failure.js";
 
 export interface CommonOptions {

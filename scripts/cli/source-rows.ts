@@ -1,10 +1,10 @@
 // Types and functions shared by the import readers (`csv-rows.ts`, `json-rows.ts`), which turn a file or stream into
 // numbered `{key, doc}` rows in input order.
 
+import type { SourceRow } from "../../cluster/bulk/row-check.js";
 import { FaultError, type TableInfo } from "../../cluster/client/index.js";
-import { fault } from "../../src/kernel/fault.js";
-import type { KeyValue } from "../../src/table/table.js";
-import type { SourceRow } from "../rows/row-check.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import type { KeyValue } from "../../src/data/table/table.js";
 import type { CellType } from "./csv-typing.js";
 import { UsageError } from "./failure.js";
 

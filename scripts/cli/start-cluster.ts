@@ -6,11 +6,11 @@ import { readSettings } from "../../cluster/platform/settings-file.js";
 import { packageVersion } from "../../cluster/platform/version.js";
 import { startCluster } from "../../cluster/supervisor/cluster.js";
 import { decodeOptions, type StartOptions } from "../../cluster/supervisor/options.js";
-import { type Fault, fail, type Result } from "../../src/kernel/fault.js";
-import { optionGroups } from "../../src/options/declarations.js";
-import { describeOption, flagOf, namedAsOptions } from "../../src/options/derived.js";
-import { localPathError } from "../../src/text/local-path.js";
-import { backupOptionError, startBackup } from "../backup/service.js";
+import { optionGroups } from "../../src/api/options/declarations.js";
+import { describeOption, flagOf, namedAsOptions } from "../../src/api/options/derived.js";
+import { type Fault, fail, type Result } from "../../src/base/kernel/fault.js";
+import { localPathError } from "../../src/base/text/local-path.js";
+import { backupOptionError, startBackup } from "./backup-service.js";
 import { bannerOf, isJournal } from "./start-banner.js";
 
 const examples = `

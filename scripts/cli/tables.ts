@@ -11,9 +11,9 @@ import type {
   RowCheck,
   TableInfo,
 } from "../../cluster/client/index.js";
-import type { TenantKey } from "../../src/table/table.js";
-import { isTenantKey, tenantKeyRule } from "../../src/table/tenant.js";
-import { readDuration } from "../../src/text/duration.js";
+import { readDuration } from "../../src/base/text/duration.js";
+import type { TenantKey } from "../../src/data/table/table.js";
+import { isTenantKey, tenantKeyRule } from "../../src/data/table/tenant.js";
 import { documentArgument, keyArgument, listArgument } from "./arguments.js";
 import { exitCodes, UsageError } from "./failure.js";
 import { countRows, interruptible } from "./long-operation.js";

@@ -1,11 +1,11 @@
 // Implements `foreshard tenant list`, `usage`, `export` and `delete`.
 
+import { refusal } from "../../cluster/backup/faults.js";
+import { measureTenants, type TenantTable, tenantRows, tenantTables } from "../../cluster/backup/tenants/rows.js";
+import { withRetries } from "../../cluster/bulk/retry.js";
 import { type Client, FaultError } from "../../cluster/client/index.js";
 import { afterPartialWork } from "../../cluster/platform/fault-error.js";
-import { fault } from "../../src/kernel/fault.js";
-import { refusal } from "../backup/faults.js";
-import { withRetries } from "../rows/retry.js";
-import { measureTenants, type TenantTable, tenantRows, tenantTables } from "../tenants/rows.js";
+import { fault } from "../../src/base/kernel/fault.js";
 import { listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
 import { countRows } from "./long-operation.js";

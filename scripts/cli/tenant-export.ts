@@ -2,9 +2,9 @@
 
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
+import { refusal } from "../../cluster/backup/faults.js";
+import { type TenantTable, tenantRows } from "../../cluster/backup/tenants/rows.js";
 import type { Client } from "../../cluster/client/index.js";
-import { refusal } from "../backup/faults.js";
-import { type TenantTable, tenantRows } from "../tenants/rows.js";
 import { ndjsonLines } from "./export-json.js";
 import { fileSink, type Sink, standardOutput } from "./export-sink.js";
 

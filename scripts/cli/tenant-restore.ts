@@ -1,10 +1,10 @@
 // Implements `foreshard tenant restore`.
 
+import { timeText } from "../../cluster/backup/continuous/coverage.js";
+import { restoreTenant } from "../../cluster/backup/tenants/restore.js";
+import { planTenantRestore, type TenantPlan } from "../../cluster/backup/tenants/restore-plan.js";
 import { FaultError } from "../../cluster/client/index.js";
 import { afterPartialWork } from "../../cluster/platform/fault-error.js";
-import { timeText } from "../backup/continuous/coverage.js";
-import { restoreTenant } from "../tenants/restore.js";
-import { planTenantRestore, type TenantPlan } from "../tenants/restore-plan.js";
 import { listArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
 import { note, write, writeJson, writeTable } from "./output.js";

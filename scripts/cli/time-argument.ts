@@ -1,12 +1,12 @@
 // Parses a point in time on the command line.
 
 import type { Command } from "commander";
-import { clockJumpMs } from "../../src/kernel/cluster-clock.js";
-import { readInstant } from "../../src/table/instant.js";
-import { readDuration } from "../../src/text/duration.js";
-import { readCatalog } from "../backup/continuous/catalog.js";
-import { timeText } from "../backup/continuous/coverage.js";
-import { clockTimeOf } from "../backup/continuous/timeline.js";
+import { readCatalog } from "../../cluster/backup/continuous/catalog.js";
+import { timeText } from "../../cluster/backup/continuous/coverage.js";
+import { clockTimeOf } from "../../cluster/backup/continuous/timeline.js";
+import { clockJumpMs } from "../../src/base/kernel/cluster-clock.js";
+import { readDuration } from "../../src/base/text/duration.js";
+import { readInstant } from "../../src/data/table/instant.js";
 import { UsageError } from "./failure.js";
 
 export const atHelp = "for a continuous backup: a time such as 2026-03-01T09:30:00Z or '10m ago' (default: the latest)";

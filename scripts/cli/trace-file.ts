@@ -4,10 +4,14 @@ import { stat } from "node:fs/promises";
 import { basename } from "node:path";
 import { FaultError } from "../../cluster/client/index.js";
 import { textOfFile, textOr } from "../../cluster/platform/text-file.js";
-import { fault } from "../../src/kernel/fault.js";
-import type { CellFormat } from "../../src/recorded/cell-format.js";
-import type { Repeats } from "../../src/recorded/recording.js";
-import { TraceBuilder, type TraceBuilderOptions, type TraceSeries } from "../../src/recorded/trace-builder.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import type { CellFormat } from "../../src/prediction/recorded/cell-format.js";
+import type { Repeats } from "../../src/prediction/recorded/recording.js";
+import {
+  TraceBuilder,
+  type TraceBuilderOptions,
+  type TraceSeries,
+} from "../../src/prediction/recorded/trace-builder.js";
 import { UsageError } from "./failure.js";
 import { note } from "./output.js";
 import { startShare } from "./progress.js";

@@ -1,14 +1,14 @@
 // Parses a CSV or JSON load trace incrementally into the series of a `TraceBuilder`.
 
 import { linesOf, textOr } from "../../cluster/platform/text-file.js";
-import type { Fields } from "../../src/kernel/fields.js";
-import { type AnswerSeries, cellOf, readAnswer } from "../../src/recorded/answers.js";
-import { type CellFormat, type CellReader, createCellReader } from "../../src/recorded/cell-format.js";
-import { isTimeName } from "../../src/recorded/columns.js";
-import { readDocuments } from "../../src/recorded/documents.js";
-import { createTableReader, type Row, type TableReader } from "../../src/recorded/table.js";
-import type { TraceBuilder } from "../../src/recorded/trace-builder.js";
-import { parseError } from "../../src/text/parsed.js";
+import type { Fields } from "../../src/base/kernel/fields.js";
+import { parseError } from "../../src/base/text/parsed.js";
+import { type AnswerSeries, cellOf, readAnswer } from "../../src/prediction/recorded/answers.js";
+import { type CellFormat, type CellReader, createCellReader } from "../../src/prediction/recorded/cell-format.js";
+import { isTimeName } from "../../src/prediction/recorded/columns.js";
+import { readDocuments } from "../../src/prediction/recorded/documents.js";
+import { createTableReader, type Row, type TableReader } from "../../src/prediction/recorded/table.js";
+import type { TraceBuilder } from "../../src/prediction/recorded/trace-builder.js";
 import { openCsv } from "./csv-file.js";
 
 /** Number of rows used to classify the columns. */

@@ -2,9 +2,9 @@
 
 import type { Command } from "commander";
 import type { TransactionStep } from "../../cluster/client/index.js";
-import { limits } from "../../src/config/limits.js";
-import { isFields } from "../../src/kernel/fields.js";
-import { readJsonWithBigInts } from "../../src/text/json.js";
+import { limits } from "../../src/base/config/limits.js";
+import { isFields } from "../../src/base/kernel/fields.js";
+import { readJsonWithBigInts } from "../../src/base/text/json.js";
 import { valueOfJson } from "./arguments.js";
 import { UsageError } from "./failure.js";
 import { openSource } from "./import-source.js";

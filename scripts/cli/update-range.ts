@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import type { Command } from "commander";
 import { type Changes, FaultError, type UpdateRangeOptions } from "../../cluster/client/index.js";
-import { isRestricted } from "../../src/query/delete-range.js";
+import { isRestricted } from "../../src/data/query/delete-range.js";
 import { documentArgument } from "./arguments.js";
 import { UsageError } from "./failure.js";
 import { countRows, interruptible } from "./long-operation.js";

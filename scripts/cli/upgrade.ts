@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { ClusterVersionInfo } from "../../cluster/client/index.js";
-import { releaseOf } from "../../src/config/versions.js";
+import { releaseOf } from "../../src/base/config/versions.js";
 import { commandOf } from "./operation-command.js";
 import { write, writeJson, writeTable } from "./output.js";
 import { acting, type CommonOptions, withClient, withCommon } from "./session.js";

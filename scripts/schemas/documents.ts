@@ -1,10 +1,10 @@
 // Builds the files of docs/schemas. Those of the protocol define `<op>Request` and `<op>Reply`, and `ErrorReply`.
 
 import * as z from "zod";
-import { limits } from "../../src/config/limits.js";
-import { fieldsOf } from "../../src/kernel/fields.js";
-import { dataOperationNames, dataOperations } from "../../src/protocol/data-operations.js";
-import { operationNames, operationOf } from "../../src/protocol/operations.js";
+import { dataOperationNames, dataOperations } from "../../src/api/protocol/data-operations.js";
+import { operationNames, operationOf } from "../../src/api/protocol/operations.js";
+import { limits } from "../../src/base/config/limits.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
 import { configSchema } from "./options.js";
 import { errorReply, replies, replyDefinitions } from "./replies.js";
 import { converted, requestDefinitions, requestSchema } from "./requests.js";

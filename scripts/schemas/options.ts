@@ -1,8 +1,8 @@
 // Builds the JSON Schema of the configuration file and the reference page from the declarations of the start options.
 
 import * as z from "zod";
-import { type Declaration, optionGroups } from "../../src/options/declarations.js";
-import { declaredOptions, describeOption, flagOf } from "../../src/options/derived.js";
+import { type Declaration, optionGroups } from "../../src/api/options/declarations.js";
+import { declaredOptions, describeOption, flagOf } from "../../src/api/options/derived.js";
 import { closedObject, type Schema, text } from "./schema.js";
 
 export const optionsPageFile = new URL("../../../docs/reference/options.md", import.meta.url);
@@ -17,7 +17,7 @@ export function configSchema(): Schema {
 
 const introduction = `# Start options
 
-<!-- Generated from src/options/declarations.ts by npm run docs:schemas. -->
+<!-- Generated from src/api/options/declarations.ts by npm run docs:schemas. -->
 
 Pass these options to \`foreshard-start\`, or after \`npm start --\` in a clone. \`--config FILE\` reads them from JSON or YAML, where \`--data-dir\` is written \`dataDir\`; the command line takes precedence. Editors can check the file against [its schema](../schemas/config.json).
 `;

@@ -1,8 +1,8 @@
 // Schemas of the replies of data operations. Routers build replies without a schema, so a test compares the two.
 
 import type { ScanPlan } from "../../cluster/client/table-types.js";
-import { faultCodes } from "../../src/kernel/fault.js";
-import type { DataOperationName } from "../../src/protocol/data-operations.js";
+import type { DataOperationName } from "../../src/api/protocol/data-operations.js";
+import { faultCodes } from "../../src/base/kernel/fault.js";
 import { anyOf, count, flag, listOf, openObject, orNull, ref, type Schema, type Schemas, text, yes } from "./schema.js";
 
 const document = ref("Document");

@@ -3,11 +3,11 @@
 
 import * as z from "zod";
 import { requestShapes } from "../../cluster/host/api/operations.js";
-import { limits } from "../../src/config/limits.js";
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
-import type { DataOperationName } from "../../src/protocol/data-operations.js";
-import { checkRangeOp, checkRangeShape } from "../../src/query/range-check.js";
-import { aggregateShape, orderFieldShape, stepShapes } from "../../src/query/request.js";
+import type { DataOperationName } from "../../src/api/protocol/data-operations.js";
+import { limits } from "../../src/base/config/limits.js";
+import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
+import { checkRangeOp, checkRangeShape } from "../../src/data/query/range-check.js";
+import { aggregateShape, orderFieldShape, stepShapes } from "../../src/data/query/request.js";
 import { anyOf, listOf, orNull, ref, type Schema, type Schemas, text } from "./schema.js";
 
 const key = ref("Key");

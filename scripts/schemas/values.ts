@@ -1,9 +1,9 @@
 // Schemas of values, keys, filters and field operators, whose decoders are not written with zod.
 // The mapped types make an operator that is missing here a compile error.
 
-import { limits } from "../../src/config/limits.js";
-import type { Filter, Operation } from "../../src/query/query.js";
-import { forbiddenNames } from "../../src/query/value.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { Filter, Operation } from "../../src/data/query/query.js";
+import { forbiddenNames } from "../../src/data/query/value.js";
 import { anyOf, closedObject, flag, listOf, number, ref, type Schema, type Schemas, text, yes } from "./schema.js";
 
 const value = ref("Value");

@@ -1,12 +1,12 @@
 // One example of each request and reply of leaders, peers and forecasters.
 
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { Result } from "../../src/kernel/fault.js";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
-import type { AdminAnswer } from "../../src/protocol/admin.js";
-import { type AdminRequest, decodeAdminAnswer, decodeAdminRequest } from "../../src/protocol/admin-codec.js";
-import { decodeHeartbeat, decodeHeartbeatAnswer, decodeHostDied } from "../../src/protocol/control.js";
-import { decodePeerAnswer, decodePeerRequest, type PeerAnswer, type PeerRequest } from "../../src/protocol/peer.js";
+import type { AdminAnswer } from "../../src/api/protocol/admin.js";
+import { type AdminRequest, decodeAdminAnswer, decodeAdminRequest } from "../../src/api/protocol/admin-codec.js";
+import { decodeHeartbeat, decodeHeartbeatAnswer, decodeHostDied } from "../../src/api/protocol/control.js";
+import { decodePeerAnswer, decodePeerRequest, type PeerAnswer, type PeerRequest } from "../../src/api/protocol/peer.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { Result } from "../../src/base/kernel/fault.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
 import { type Example, entriesOf, type Growth, ignoredOnTop } from "./example.js";
 import { aProfile, bytes, verified } from "./parts.js";
 

@@ -1,9 +1,9 @@
 // An example of a wire or storage format: a value, its encoding, and how additions by later versions are handled.
 
 import { strictEqual } from "node:assert/strict";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { Result } from "../../src/kernel/fault.js";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { Result } from "../../src/base/kernel/fault.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
 import { must } from "../results.js";
 
 /** A path into the decoded message, as field names and indexes. */

@@ -1,8 +1,8 @@
 // One example request and reply for each operation between routers and nodes.
 
-import { pack, unpack } from "../../src/kernel/msgpack.js";
-import { decodeExec, decodeExecReply, encodeExec, encodeExecReply } from "../../src/protocol/exec-codec.js";
-import type { ExecReply, ExecRequest, Op, OpResult } from "../../src/query/exec.js";
+import { decodeExec, decodeExecReply, encodeExec, encodeExecReply } from "../../src/api/protocol/exec-codec.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
+import type { ExecReply, ExecRequest, Op, OpResult } from "../../src/data/query/exec.js";
 import { type Example, entriesOf } from "./example.js";
 
 const position = Uint8Array.of(1, 0x61, 0x64, 0x61);

@@ -8,7 +8,7 @@ import { readUsersFile } from "../../cluster/logins/users-file.js";
 import { loadCredentials } from "../../cluster/nats-server/credentials.js";
 import { openDataDir } from "../../cluster/supervisor/data-dir.js";
 import { decodeOptions } from "../../cluster/supervisor/options.js";
-import { reservedUsers } from "../../src/names/users.js";
+import { reservedUsers } from "../../src/base/names/users.js";
 import { Bench } from "../cluster/nats-server/support.js";
 import { must } from "../results.js";
 

@@ -1,12 +1,12 @@
 // One example of each ledger event, a lease, and a snapshot of a fully populated view.
 
-import { defaultPolicy } from "../../src/config/policy.js";
-import type { Incident, LedgerEvent } from "../../src/ledger/event.js";
-import { emptyView } from "../../src/ledger/fold.js";
-import { decodeLeaseRecord, encodeLeaseRecord, type LeaseRecord } from "../../src/ledger/lease-record.js";
-import { decodeLedgerRecord, encodeLedgerRecord } from "../../src/ledger/record.js";
-import { cutSnapshot, decodeSnapshot, decodeSnapshotPart, encodeSnapshot } from "../../src/ledger/snapshot.js";
-import type { ClusterView } from "../../src/ledger/view.js";
+import { defaultPolicy } from "../../src/base/config/policy.js";
+import type { Incident, LedgerEvent } from "../../src/control/ledger/event.js";
+import { emptyView } from "../../src/control/ledger/fold.js";
+import { decodeLeaseRecord, encodeLeaseRecord, type LeaseRecord } from "../../src/control/ledger/lease-record.js";
+import { decodeLedgerRecord, encodeLedgerRecord } from "../../src/control/ledger/record.js";
+import { cutSnapshot, decodeSnapshot, decodeSnapshotPart, encodeSnapshot } from "../../src/control/ledger/snapshot.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import { must } from "../results.js";
 import { type Example, entriesOf, type Growth, ignoredOnTop } from "./example.js";
 import { aHash, aMove, aProfile, bytes } from "./parts.js";

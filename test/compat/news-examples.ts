@@ -1,11 +1,11 @@
 // Examples of forecaster messages, load samples, and the locations that client libraries cache.
 
-import type { Result } from "../../src/kernel/fault.js";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
-import { decodeSample, packSample, type Sample } from "../../src/load/sample.js";
-import type { ForecastNews } from "../../src/protocol/forecast.js";
-import { decodeAlive, decodeForecastQuery, decodeNews, encodeNews } from "../../src/protocol/forecast-codec.js";
-import { decodeLocations } from "../../src/protocol/location-codec.js";
+import type { ForecastNews } from "../../src/api/protocol/forecast.js";
+import { decodeAlive, decodeForecastQuery, decodeNews, encodeNews } from "../../src/api/protocol/forecast-codec.js";
+import { decodeLocations } from "../../src/api/protocol/location-codec.js";
+import type { Result } from "../../src/base/kernel/fault.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
+import { decodeSample, packSample, type Sample } from "../../src/prediction/load/sample.js";
 import { type Example, type Growth, ignoredOnTop } from "./example.js";
 import { bytes } from "./parts.js";
 

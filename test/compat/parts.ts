@@ -1,9 +1,9 @@
 // Values shared by several examples.
 
-import type { Profile } from "../../src/forecast/profile.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { Move } from "../../src/ledger/move.js";
-import type { Verified } from "../../src/protocol/fields.js";
+import type { Verified } from "../../src/api/protocol/fields.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { Move } from "../../src/control/ledger/move.js";
+import type { Profile } from "../../src/prediction/forecast/profile.js";
 
 export function bytes(...values: readonly number[]): Bytes {
   return Uint8Array.from(values);

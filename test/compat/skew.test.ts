@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { packageVersion } from "../../cluster/platform/version.js";
-import { defaultPolicy } from "../../src/config/policy.js";
-import { decodeRecord } from "../../src/fragment/record.js";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
-import { decodeLedgerRecord } from "../../src/ledger/record.js";
+import { defaultPolicy } from "../../src/base/config/policy.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
+import { decodeLedgerRecord } from "../../src/control/ledger/record.js";
+import { decodeRecord } from "../../src/data/fragment/record.js";
 import { testHash } from "../hash.js";
 import { must, refused } from "../results.js";
 import { type Example, grow } from "./example.js";

@@ -2,16 +2,21 @@
 
 import { packRedo, unpackRedo } from "../../cluster/store/identity.js";
 import { Layer } from "../../cluster/store/overlay.js";
-import { chunkWriter, readChunk, rowsPart, windowKeyspace } from "../../src/fragment/chunk.js";
-import { readRow, rowKey, rowValue, windowKey } from "../../src/fragment/layout.js";
-import { decodeRecord, encodeRecord, type FragmentRecord, type RecordKind } from "../../src/fragment/record.js";
-import { decodeReplicaMetadata, metadataWrite, type Replica } from "../../src/fragment/replica.js";
-import { noRequests } from "../../src/fragment/request-set.js";
-import { decodeWindowEntry, encodeWindowEntry } from "../../src/fragment/window.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import { fail, ok, type Result } from "../../src/kernel/fault.js";
-import { decodeMarks } from "../../src/legacy/request-marks.js";
-import { decodeScanCursor, decodeWatchCursor, encodeScanCursor, encodeWatchCursor } from "../../src/query/cursor.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { chunkWriter, readChunk, rowsPart, windowKeyspace } from "../../src/data/fragment/chunk.js";
+import { readRow, rowKey, rowValue, windowKey } from "../../src/data/fragment/layout.js";
+import { decodeRecord, encodeRecord, type FragmentRecord, type RecordKind } from "../../src/data/fragment/record.js";
+import { decodeReplicaMetadata, metadataWrite, type Replica } from "../../src/data/fragment/replica.js";
+import { noRequests } from "../../src/data/fragment/request-set.js";
+import { decodeWindowEntry, encodeWindowEntry } from "../../src/data/fragment/window.js";
+import { decodeMarks } from "../../src/data/legacy/request-marks.js";
+import {
+  decodeScanCursor,
+  decodeWatchCursor,
+  encodeScanCursor,
+  encodeWatchCursor,
+} from "../../src/data/query/cursor.js";
 import { testHash } from "../hash.js";
 import { type Example, entriesOf, ignoredOnTop } from "./example.js";
 import { aHash, bytes } from "./parts.js";

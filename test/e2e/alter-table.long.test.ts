@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { until } from "../../cluster/nats-server/until.js";
-import { protocolVersion } from "../../src/config/versions.js";
+import { protocolVersion } from "../../src/base/config/versions.js";
 import { hangMs } from "../hang.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 

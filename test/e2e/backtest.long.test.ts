@@ -7,9 +7,9 @@ import { join } from "node:path";
 import type { Recommendation } from "../../actors/backtest/nodes/recommendation.js";
 import { until } from "../../cluster/nats-server/until.js";
 import type { ScalingRow } from "../../scripts/backtest/scaling-table.js";
-import { createCleanup } from "../../scripts/lab/live/cleanup.js";
-import { TrialCluster } from "../../scripts/lab/live/trial-cluster.js";
-import { currentBuild, run, scriptOf } from "../../scripts/lab/upgrade/release.js";
+import { createCleanup } from "../../tools/lab/live/cleanup.js";
+import { TrialCluster } from "../../tools/lab/live/trial-cluster.js";
+import { currentBuild, run, scriptOf } from "../../tools/lab/upgrade/release.js";
 
 interface Result {
   readonly recommendation: Recommendation;

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { contentsOf, partsOf } from "../../scripts/backup/contents.js";
-import { readChain } from "../../scripts/backup/manifest.js";
-import { takeBackup } from "../../scripts/backup/take.js";
+import { contentsOf, partsOf } from "../../cluster/backup/contents.js";
+import { readChain } from "../../cluster/backup/manifest.js";
+import { takeBackup } from "../../cluster/backup/take.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
 const tables = ["accounts", "funds"] as const;

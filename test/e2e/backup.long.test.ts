@@ -8,12 +8,12 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { contentsOf, keyId, partsOf } from "../../cluster/backup/contents.js";
+import { readChain } from "../../cluster/backup/manifest.js";
+import type { BackupRecord } from "../../cluster/backup/record-file.js";
+import { checkBackup, restoreBackup } from "../../cluster/backup/restore.js";
+import { type BackupOptions, takeBackup } from "../../cluster/backup/take.js";
 import { type Client, FaultError } from "../../cluster/client/index.js";
-import { contentsOf, keyId, partsOf } from "../../scripts/backup/contents.js";
-import { readChain } from "../../scripts/backup/manifest.js";
-import type { BackupRecord } from "../../scripts/backup/record-file.js";
-import { checkBackup, restoreBackup } from "../../scripts/backup/restore.js";
-import { type BackupOptions, takeBackup } from "../../scripts/backup/take.js";
 import { type Fields, GuardedCluster } from "./guarded-cluster.js";
 
 const run = promisify(execFile);

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { headers } from "nats";
 import { FaultError } from "../../cluster/client/index.js";
-import { limits } from "../../src/config/limits.js";
-import type { FaultCode } from "../../src/kernel/fault.js";
-import { pack } from "../../src/kernel/msgpack.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { FaultCode } from "../../src/base/kernel/fault.js";
+import { pack } from "../../src/base/kernel/msgpack.js";
 import { bytesOf, type Fields, GuardedCluster, refusedWith, rowOf, told } from "./guarded-cluster.js";
 
 /** Sent as both JSON and msgpack, unless only one of them can express it. */

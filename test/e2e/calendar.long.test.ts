@@ -8,8 +8,8 @@ import { fileURLToPath } from "node:url";
 import { until } from "../../cluster/nats-server/until.js";
 import { startCluster } from "../../cluster/supervisor/cluster.js";
 import { decodeOptions } from "../../cluster/supervisor/options.js";
-import { decodeRollup } from "../../src/load/rollup.js";
-import { streams } from "../../src/names/subjects.js";
+import { streams } from "../../src/base/names/subjects.js";
+import { decodeRollup } from "../../src/prediction/load/rollup.js";
 import { must } from "../results.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 

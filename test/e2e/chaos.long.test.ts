@@ -7,11 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as z from "zod";
-import type { Entry } from "../../scripts/lab/consistency/history.js";
-import { entryLine, historyOf } from "../../scripts/lab/consistency/history-file.js";
+import type { Entry } from "../../tools/lab/consistency/history.js";
+import { entryLine, historyOf } from "../../tools/lab/consistency/history-file.js";
 import { unwrap } from "../cluster/nats-server/support.js";
 
-const scripts = fileURLToPath(new URL("../../scripts/lab", import.meta.url));
+const scripts = fileURLToPath(new URL("../../tools/lab", import.meta.url));
 const outcome = z.object({
   passed: z.boolean(),
   writes: z.object({ acknowledged: z.number() }),

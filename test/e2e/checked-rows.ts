@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { NatsError } from "nats";
 import { type Client, FaultError } from "../../cluster/client/index.js";
-import type { Fields } from "../../src/kernel/fields.js";
+import type { Fields } from "../../src/base/kernel/fields.js";
 import { hangMs } from "../hang.js";
 
 export class CheckedRows {

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { connect } from "../../cluster/client/index.js";
 import { startCluster } from "../../cluster/embedded/embedded.js";
 import { until } from "../../cluster/nats-server/until.js";
-import { forEachOf } from "../../scripts/lab/live/loops.js";
+import { forEachOf } from "../../tools/lab/live/loops.js";
 import { hangMs } from "../hang.js";
 
 describe("compaction in a cluster", () => {

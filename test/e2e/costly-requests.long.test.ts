@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { FaultError, type Table } from "../../cluster/client/index.js";
-import type { Fields } from "../../src/kernel/fields.js";
-import { subjects } from "../../src/names/subjects.js";
+import type { Fields } from "../../src/base/kernel/fields.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import {
   costlyAggregates,
   costlyChanges,
@@ -13,7 +13,7 @@ import {
   indexedRow,
   schemaRow,
   times,
-} from "../src/query/costly.js";
+} from "../src/data/query/costly.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
 const patient = { deadlineMs: 60_000 };

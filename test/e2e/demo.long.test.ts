@@ -8,10 +8,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { until } from "../../cluster/nats-server/until.js";
-import { processTreeOf } from "../../scripts/lab/live/processes.js";
+import { processTreeOf } from "../../tools/lab/live/processes.js";
 import { hangMs } from "../hang.js";
 
-const script = fileURLToPath(new URL("../../scripts/lab/demo.js", import.meta.url));
+const script = fileURLToPath(new URL("../../tools/lab/demo.js", import.meta.url));
 
 describe("demo", () => {
   let folder = "";

@@ -6,11 +6,11 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connect } from "../../cluster/client/index.js";
 import { until } from "../../cluster/nats-server/until.js";
-import { limits } from "../../src/config/limits.js";
-import { exactPathText } from "../../src/query/path.js";
+import { limits } from "../../src/base/config/limits.js";
+import { exactPathText } from "../../src/data/query/path.js";
 import { hangMs } from "../hang.js";
 import { codeIn, pageText } from "../project/docs/pages.js";
-import { times } from "../src/query/costly.js";
+import { times } from "../src/data/query/costly.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
 const cli = fileURLToPath(new URL("../../scripts/foreshard.js", import.meta.url));

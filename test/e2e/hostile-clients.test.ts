@@ -4,8 +4,8 @@ import { connect as openSocket } from "node:net";
 import { headers, type MsgHdrs, type NatsConnection, type Status } from "nats";
 import { connect, FaultError } from "../../cluster/client/index.js";
 import { until } from "../../cluster/nats-server/until.js";
-import { limits } from "../../src/config/limits.js";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
+import { limits } from "../../src/base/config/limits.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
 import { hangMs } from "../hang.js";
 import { bytesOf, type Fields, GuardedCluster, refusedWith, told } from "./guarded-cluster.js";
 

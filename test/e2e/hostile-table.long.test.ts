@@ -10,9 +10,9 @@ import Table from "cli-table3";
 import { connect, headers, type MsgHdrs, type NatsConnection, type Status } from "nats";
 import { connect as connectClient, type UserLogin } from "../../cluster/client/index.js";
 import { until } from "../../cluster/nats-server/until.js";
-import { limits } from "../../src/config/limits.js";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
-import { innerUsers } from "../../src/names/users.js";
+import { limits } from "../../src/base/config/limits.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
+import { innerUsers } from "../../src/base/names/users.js";
 import { type Certificates, drawCertificates } from "./certificates.js";
 import { answerOf, bytesOf, type Fields, GuardedCluster } from "./guarded-cluster.js";
 

@@ -8,8 +8,8 @@ import { connect } from "../../cluster/client/index.js";
 import { until } from "../../cluster/nats-server/until.js";
 import { startCluster } from "../../cluster/supervisor/cluster.js";
 import { decodeOptions } from "../../cluster/supervisor/options.js";
-import { forEachOf } from "../../scripts/lab/live/loops.js";
-import { SmallDisk } from "../../scripts/lab/live/small-disk.js";
+import { forEachOf } from "../../tools/lab/live/loops.js";
+import { SmallDisk } from "../../tools/lab/live/small-disk.js";
 import { unwrap } from "../cluster/nats-server/support.js";
 import { hangMs } from "../hang.js";
 

@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { contentsOf, partsOf } from "../../cluster/backup/contents.js";
+import { readChain } from "../../cluster/backup/manifest.js";
+import { takeBackup } from "../../cluster/backup/take.js";
 import { until } from "../../cluster/nats-server/until.js";
-import { contentsOf, partsOf } from "../../scripts/backup/contents.js";
-import { readChain } from "../../scripts/backup/manifest.js";
-import { takeBackup } from "../../scripts/backup/take.js";
-import { isLogStream, streams, subjects } from "../../src/names/subjects.js";
+import { isLogStream, streams, subjects } from "../../src/base/names/subjects.js";
 import { hangMs } from "../hang.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 

@@ -9,7 +9,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type Client, connect } from "../../cluster/client/index.js";
 import { machineFiles } from "../../cluster/nats-server/machines.js";
 import { until } from "../../cluster/nats-server/until.js";
-import { currentBuild, scriptOf } from "../../scripts/lab/upgrade/release.js";
+import { currentBuild, scriptOf } from "../../tools/lab/upgrade/release.js";
 import { Bench } from "../cluster/nats-server/support.js";
 import { hangMs } from "../hang.js";
 import { commandsIn, type Ran, runLine } from "../project/docs/commands.js";

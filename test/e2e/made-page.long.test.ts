@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import type { Browser, Page } from "playwright-core";
 import { until } from "../../cluster/nats-server/until.js";
-import { chromiumPath, launchChromium, noChromium } from "../../scripts/lab/live/chromium.js";
-import { createCleanup } from "../../scripts/lab/live/cleanup.js";
-import { openScriptedDashboard, type ScriptedDashboard } from "../../scripts/lab/live/scripted-dashboard.js";
-import { publishAll, syntheticDay } from "../../scripts/lab/live/synthetic-day.js";
+import { chromiumPath, launchChromium, noChromium } from "../../tools/lab/live/chromium.js";
+import { createCleanup } from "../../tools/lab/live/cleanup.js";
+import { openScriptedDashboard, type ScriptedDashboard } from "../../tools/lab/live/scripted-dashboard.js";
+import { publishAll, syntheticDay } from "../../tools/lab/live/synthetic-day.js";
 
 const hostile = '<img src=x onerror="window.hacked=1">';
 const nowMs = Date.UTC(2026, 4, 12, 15, 0);

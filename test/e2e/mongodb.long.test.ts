@@ -5,7 +5,7 @@ import { execFile, spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-const check = fileURLToPath(new URL("../../scripts/lab/check/mongodb.js", import.meta.url));
+const check = fileURLToPath(new URL("../../tools/lab/check/mongodb.js", import.meta.url));
 const hasMongo = spawnSync("mongod", ["--version"]).status === 0;
 
 describe("random queries", () => {

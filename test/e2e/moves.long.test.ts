@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { FragmentInfo, MoveInfo, MoveStrategy } from "../../cluster/client/index.js";
 import { until } from "../../cluster/nats-server/until.js";
-import type { FaultCode } from "../../src/kernel/fault.js";
+import type { FaultCode } from "../../src/base/kernel/fault.js";
 import { type Fields, GuardedCluster, refusedWith } from "./guarded-cluster.js";
 
 const run = promisify(execFile);

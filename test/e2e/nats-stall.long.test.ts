@@ -9,7 +9,7 @@ import { FaultError } from "../../cluster/client/index.js";
 import { loadCredentials } from "../../cluster/nats-server/credentials.js";
 import { until } from "../../cluster/nats-server/until.js";
 import { connectNats } from "../../cluster/runtime/nats-client.js";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
 import { unwrap } from "../cluster/nats-server/support.js";
 import { hangMs } from "../hang.js";
 import { CheckedRows } from "./checked-rows.js";

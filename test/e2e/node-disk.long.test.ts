@@ -10,7 +10,7 @@ import { openStore } from "../../cluster/store/store.js";
 import { startCluster } from "../../cluster/supervisor/cluster.js";
 import { decodeOptions } from "../../cluster/supervisor/options.js";
 import type { RunningCluster } from "../../cluster/supervisor/running.js";
-import { SmallDisk } from "../../scripts/lab/live/small-disk.js";
+import { SmallDisk } from "../../tools/lab/live/small-disk.js";
 import { faultOf, unwrap } from "../cluster/nats-server/support.js";
 import { hangMs } from "../hang.js";
 

@@ -12,8 +12,8 @@ import { type Client, connect, FaultError, type Key } from "../../cluster/client
 import { startCluster } from "../../cluster/supervisor/cluster.js";
 import { decodeOptions } from "../../cluster/supervisor/options.js";
 import type { RunningCluster } from "../../cluster/supervisor/running.js";
-import { collect } from "../../scripts/lab/combined/run.js";
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
+import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
+import { collect } from "../../tools/lab/combined/run.js";
 import { must } from "../results.js";
 
 const program = new URL("../../scripts/foreshard.js", import.meta.url).pathname;

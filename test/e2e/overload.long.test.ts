@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { headers } from "nats";
-import { limits } from "../../src/config/limits.js";
+import { limits } from "../../src/base/config/limits.js";
 import { answerOf, type Fields, GuardedCluster, told } from "./guarded-cluster.js";
 
 const crowd = 10_000;

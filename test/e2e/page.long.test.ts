@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Browser, Page } from "playwright-core";
 import { until } from "../../cluster/nats-server/until.js";
-import { chromiumPath, launchChromium, noChromium } from "../../scripts/lab/live/chromium.js";
+import { chromiumPath, launchChromium, noChromium } from "../../tools/lab/live/chromium.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));

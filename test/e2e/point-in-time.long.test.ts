@@ -4,11 +4,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { restoreBackup } from "../../cluster/backup/restore.js";
 import { type Client, FaultError } from "../../cluster/client/index.js";
 import { until } from "../../cluster/nats-server/until.js";
-import { restoreBackup } from "../../scripts/backup/restore.js";
-import { seededRandom } from "../../src/kernel/random.js";
-import { Commands } from "../scripts/backup/continuous/support.js";
+import { seededRandom } from "../../src/base/kernel/random.js";
+import { Commands } from "../cluster/backup/continuous/support.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
 const tables = ["accounts", "funds", "sessions"] as const;

@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { until } from "../../cluster/nats-server/until.js";
-import { currentBuild, scriptOf } from "../../scripts/lab/upgrade/release.js";
+import { currentBuild, scriptOf } from "../../tools/lab/upgrade/release.js";
 import { Bench } from "../cluster/nats-server/support.js";
 import { hangMs } from "../hang.js";
 import { commandsIn, runLine } from "../project/docs/commands.js";

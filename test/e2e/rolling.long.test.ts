@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { pack } from "../../src/kernel/msgpack.js";
+import { pack } from "../../src/base/kernel/msgpack.js";
 import { answerOf, GuardedCluster, rowOf } from "./guarded-cluster.js";
 
 const program = fileURLToPath(new URL("../../scripts/foreshard.js", import.meta.url));

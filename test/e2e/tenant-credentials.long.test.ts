@@ -10,12 +10,12 @@ import { faultIn } from "../../actors/router/faults.js";
 import { type Client, connect, type TenantLogin } from "../../cluster/client/index.js";
 import { maxTenantSubscriptions } from "../../cluster/nats-server/accounts.js";
 import { until } from "../../cluster/nats-server/until.js";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
-import { dataOperationNames } from "../../src/protocol/data-operations.js";
-import { credentialOf, tenantUserOf } from "../../src/tenant/credential.js";
+import { dataOperationNames } from "../../src/api/protocol/data-operations.js";
+import { credentialOf, tenantUserOf } from "../../src/api/tenant/credential.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
 import { hangMs } from "../hang.js";
 import { must } from "../results.js";
-import { requestsOn } from "../src/tenant/requests.js";
+import { requestsOn } from "../src/api/tenant/requests.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
 const program = new URL("../../scripts/foreshard.js", import.meta.url).pathname;

@@ -5,8 +5,8 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { headers } from "nats";
 import { until } from "../../cluster/nats-server/until.js";
+import { backUp, restore } from "../cluster/backup/support.js";
 import { hangMs } from "../hang.js";
-import { backUp, restore } from "../scripts/backup/support.js";
 import { answerOf, GuardedCluster, told } from "./guarded-cluster.js";
 
 const program = new URL("../../scripts/foreshard.js", import.meta.url).pathname;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { until } from "../../cluster/nats-server/until.js";
-import { pack } from "../../src/kernel/msgpack.js";
+import { pack } from "../../src/base/kernel/msgpack.js";
 import { GuardedCluster } from "../e2e/guarded-cluster.js";
 import { hangMs } from "../hang.js";
 

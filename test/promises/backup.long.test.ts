@@ -3,14 +3,14 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { restoreBackup } from "../../scripts/backup/restore.js";
-import { restoreWhole } from "../../scripts/backup/restore-whole.js";
-import { takeBackup } from "../../scripts/backup/take.js";
+import { restoreBackup } from "../../cluster/backup/restore.js";
+import { restoreWhole } from "../../cluster/backup/restore-whole.js";
+import { takeBackup } from "../../cluster/backup/take.js";
 import { program } from "../../scripts/cli/program.js";
 import { pastTime } from "../../scripts/cli/time-argument.js";
+import { simulate } from "../cluster/backup/simulated.js";
+import { backUp, restore, rowsOf } from "../cluster/backup/support.js";
 import { codeIn, pageText, tableIn } from "../project/docs/pages.js";
-import { simulate } from "../scripts/backup/simulated.js";
-import { backUp, restore, rowsOf } from "../scripts/backup/support.js";
 
 const page = pageText("docs/operate/backup.md");
 const MiB = 2 ** 20;

@@ -1,20 +1,20 @@
 // The thresholds that docs/develop/import-export.md and docs/operate/backtests.md give for large files.
 
 import assert from "node:assert/strict";
+import { readQuotas } from "../../cluster/backup/settings.js";
+import { PutCharges } from "../../cluster/backup/tenants/quota-check.js";
+import { createRowCheck } from "../../cluster/bulk/row-check.js";
 import type { Client } from "../../cluster/client/index.js";
-import { readQuotas } from "../../scripts/backup/settings.js";
 import { importTimeouts } from "../../scripts/cli/import.js";
 import { createDuplicateCheck } from "../../scripts/cli/import-duplicates.js";
 import { maxRows } from "../../scripts/cli/trace-file.js";
 import { fillBook } from "../../scripts/cli/trace-rows.js";
-import { createRowCheck } from "../../scripts/rows/row-check.js";
-import { PutCharges } from "../../scripts/tenants/quota-check.js";
-import { TraceBuilder } from "../../src/recorded/trace-builder.js";
+import { TraceBuilder } from "../../src/prediction/recorded/trace-builder.js";
+import { simulate } from "../cluster/backup/simulated.js";
 import { testHash } from "../hash.js";
 import { pageText } from "../project/docs/pages.js";
-import { simulate } from "../scripts/backup/simulated.js";
 import { sourceOf, textKey } from "../scripts/cli/import-support.js";
-import { times } from "../src/query/costly.js";
+import { times } from "../src/data/query/costly.js";
 
 const million = 1_000_000;
 const check = createRowCheck(textKey, testHash, "f");

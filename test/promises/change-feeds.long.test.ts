@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Publisher } from "../../cluster/changes/publisher.js";
 import { initialMetadata } from "../../cluster/changes/setup.js";
-import { operationOf } from "../../src/protocol/operations.js";
-import { maxRememberedMerges } from "../../src/query/cursor.js";
+import { operationOf } from "../../src/api/protocol/operations.js";
+import { maxRememberedMerges } from "../../src/data/query/cursor.js";
+import { simulate } from "../cluster/backup/simulated.js";
 import { MemoryStream } from "../cluster/changes/memory-stream.js";
 import { pageText } from "../project/docs/pages.js";
-import { simulate } from "../scripts/backup/simulated.js";
 
 const page = pageText("docs/develop/change-feeds.md");
 

@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { AckPolicy } from "nats";
 import { connect } from "../../cluster/client/index.js";
 import { until } from "../../cluster/nats-server/until.js";
-import { limits } from "../../src/config/limits.js";
-import { streams } from "../../src/names/subjects.js";
+import { limits } from "../../src/base/config/limits.js";
+import { streams } from "../../src/base/names/subjects.js";
 import { root, runCommand } from "../compat/releases/releases.js";
 import { GuardedCluster } from "../e2e/guarded-cluster.js";
 import { hangMs } from "../hang.js";
 import { codeIn, pageText, tableIn } from "../project/docs/pages.js";
-import { times } from "../src/query/costly.js";
+import { times } from "../src/data/query/costly.js";
 
 const MiB = 2 ** 20;
 

@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
-import { streams, subjects } from "../../src/names/subjects.js";
+import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
 import { Outage } from "../actors/leader/recovery/outage.js";
 import { SimulatedCluster } from "../actors/router/simulated-cluster.js";
+import { simulate } from "../cluster/backup/simulated.js";
 import { testHash } from "../hash.js";
-import { simulate } from "../scripts/backup/simulated.js";
 import { startForecaster } from "../sim/launch/forecaster.js";
 
 describe("the manual on several nodes", function () {

@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { incidentMeanings } from "../../cluster/monitoring/messages/incidents.js";
 import { accuracyCells } from "../../scripts/cli/forecast-live.js";
-import { quantileLevels } from "../../src/forecast/quantiles.js";
-import { metadataKey } from "../../src/fragment/layout.js";
+import { metadataKey } from "../../src/data/fragment/layout.js";
+import { quantileLevels } from "../../src/prediction/forecast/quantiles.js";
 import { fragment, get, put, servingAlone } from "../actors/shard/replica-world.js";
-import { simulate } from "../scripts/backup/simulated.js";
+import { simulate } from "../cluster/backup/simulated.js";
 
 describe("the manual on schemas", function () {
   this.timeout(120_000);

@@ -1,10 +1,10 @@
 // What docs/operate/forecasts.md promises about parts of days in a calendar.
 
 import assert from "node:assert/strict";
-import { calendarOf } from "../../src/calendar/days.js";
-import { CalendarIndex } from "../../src/forecast/calendar.js";
-import { rebuildSeries } from "../../src/forecast/rebuild.js";
-import { SpecialDays } from "../../src/forecast/special-days.js";
+import { calendarOf } from "../../src/prediction/calendar/days.js";
+import { CalendarIndex } from "../../src/prediction/forecast/calendar.js";
+import { rebuildSeries } from "../../src/prediction/forecast/rebuild.js";
+import { SpecialDays } from "../../src/prediction/forecast/special-days.js";
 
 const hourMs = 3_600_000;
 const startMs = Date.UTC(2026, 5, 1);

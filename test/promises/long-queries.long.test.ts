@@ -6,14 +6,14 @@ import { faultIn } from "../../actors/router/faults.js";
 import { createCall, type Fields } from "../../cluster/client/call.js";
 import { createClient } from "../../cluster/client/client.js";
 import type { Table } from "../../cluster/client/index.js";
-import { limits } from "../../src/config/limits.js";
-import { fault } from "../../src/kernel/fault.js";
+import { limits } from "../../src/base/config/limits.js";
+import { fault } from "../../src/base/kernel/fault.js";
 import { hash } from "../actors/router/scripted-world.js";
 import { SimulatedCluster } from "../actors/router/simulated-cluster.js";
+import { simulate } from "../cluster/backup/simulated.js";
 import { codeIn, pageText, rowsUnder } from "../project/docs/pages.js";
-import { simulate } from "../scripts/backup/simulated.js";
 import { realCast } from "../sim/actors.js";
-import { times } from "../src/query/costly.js";
+import { times } from "../src/data/query/costly.js";
 
 /** A table whose requests are answered by a function. */
 function scripted(answer: (body: Fields) => Promise<Fields>): Table {

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { limits } from "../../src/config/limits.js";
-import { simulate } from "../scripts/backup/simulated.js";
+import { limits } from "../../src/base/config/limits.js";
+import { simulate } from "../cluster/backup/simulated.js";
 
 const schema = { properties: { n: { type: "string" }, absent: { default: 1 } } };
 

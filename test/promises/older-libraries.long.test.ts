@@ -3,14 +3,14 @@
 // see. They reject a batch themselves once their view shows that it spans fragments.
 
 import assert from "node:assert/strict";
-import { retryOf } from "../../src/kernel/fault.js";
-import { tableNamed } from "../../src/ledger/lookup.js";
-import { subjects } from "../../src/names/subjects.js";
-import { decodeExecReply, encodeExec } from "../../src/protocol/exec-codec.js";
-import { encodeDocument } from "../../src/query/document.js";
-import type { OpResult } from "../../src/query/exec.js";
-import type { WriteAct, WriteStep } from "../../src/query/query.js";
-import { positionOf } from "../../src/table/key.js";
+import { decodeExecReply, encodeExec } from "../../src/api/protocol/exec-codec.js";
+import { retryOf } from "../../src/base/kernel/fault.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { tableNamed } from "../../src/control/ledger/lookup.js";
+import { encodeDocument } from "../../src/data/query/document.js";
+import type { OpResult } from "../../src/data/query/exec.js";
+import type { WriteAct, WriteStep } from "../../src/data/query/query.js";
+import { positionOf } from "../../src/data/table/key.js";
 import { hash } from "../actors/router/scripted-world.js";
 import { SimulatedCluster } from "../actors/router/simulated-cluster.js";
 import { must } from "../results.js";

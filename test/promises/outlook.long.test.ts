@@ -5,12 +5,12 @@ import { announcedEvent } from "../../actors/leader/planner/announced.js";
 import { plannedLoads } from "../../actors/leader/planner/planned-loads.js";
 import { rowsOf } from "../../cluster/dashboard/heat/rows.js";
 import { checksOf, type Findings } from "../../cluster/monitoring/health/checks.js";
-import { defaultPolicy, fixedNodes } from "../../src/config/policy.js";
-import type { Profile } from "../../src/forecast/profile.js";
-import { assessHealth } from "../../src/health/verdict.js";
-import type { Action } from "../../src/plan/action.js";
-import type { Preview } from "../../src/plan/preview.js";
-import type { AnnouncedEvent } from "../../src/protocol/plan-report.js";
+import type { AnnouncedEvent } from "../../src/api/protocol/plan-report.js";
+import { defaultPolicy, fixedNodes } from "../../src/base/config/policy.js";
+import { assessHealth } from "../../src/control/health/verdict.js";
+import type { Action } from "../../src/control/plan/action.js";
+import type { Preview } from "../../src/control/plan/preview.js";
+import type { Profile } from "../../src/prediction/forecast/profile.js";
 import { createTable, Sim } from "../actors/leader/world.js";
 import { codeIn, pageText, rowsIn } from "../project/docs/pages.js";
 

@@ -1,14 +1,14 @@
 // What docs/operate/placement.md promises about the planner's thresholds, its modes and the size of fragments.
 
 import assert from "node:assert/strict";
-import { defaultPolicy, policyModes } from "../../src/config/policy.js";
-import type { Fields } from "../../src/kernel/fields.js";
-import { subjects } from "../../src/names/subjects.js";
-import { peakKeptMs } from "../../src/plan/peaks.js";
+import { defaultPolicy, policyModes } from "../../src/base/config/policy.js";
+import type { Fields } from "../../src/base/kernel/fields.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { peakKeptMs } from "../../src/control/plan/peaks.js";
 import { createTable, Sim } from "../actors/leader/world.js";
 import { SmallCluster } from "../actors/node/small-cluster.js";
 import { codeIn, pageText, rowsUnder } from "../project/docs/pages.js";
-import { type CaseFragment, nodesOf, planFor } from "../src/plan/cases.js";
+import { type CaseFragment, nodesOf, planFor } from "../src/control/plan/cases.js";
 
 const page = pageText("docs/operate/placement.md");
 

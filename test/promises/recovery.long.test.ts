@@ -1,9 +1,9 @@
 // What docs/operate/recovery.md promises about failed nodes, leases and clocks.
 
 import assert from "node:assert/strict";
-import { defaultTiming } from "../../src/config/limits.js";
-import { type Fields, fieldsOf } from "../../src/kernel/fields.js";
-import { subjects } from "../../src/names/subjects.js";
+import { defaultTiming } from "../../src/base/config/limits.js";
+import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import { Outage } from "../actors/leader/recovery/outage.js";
 import { logServer } from "../sim/log.js";
 

@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Meter } from "../../scripts/lab/replay/meter.js";
-import { type PreparedReplay, parseOptions, prepareReplay } from "../../scripts/lab/replay/options.js";
+import { Meter } from "../../tools/lab/replay/meter.js";
+import { type PreparedReplay, parseOptions, prepareReplay } from "../../tools/lab/replay/options.js";
 import { codeIn, pageText, rowsUnder } from "../project/docs/pages.js";
-import { secondsOf } from "../scripts/lab/load/answers.js";
-import { times } from "../src/query/costly.js";
+import { times } from "../src/data/query/costly.js";
+import { secondsOf } from "../tools/lab/load/answers.js";
 
 const hourMs = 3_600_000;
 

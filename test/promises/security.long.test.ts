@@ -12,14 +12,14 @@ import {
   seatNumbers,
 } from "../../cluster/nats-server/accounts.js";
 import { tlsFilesOf } from "../../cluster/nats-server/tls.js";
-import { seededRandom } from "../../src/kernel/random.js";
+import { tenantOperations } from "../../src/api/protocol/tenant-operations.js";
+import { seededRandom } from "../../src/base/kernel/random.js";
 import {
   clockMarginMs,
   maxCredentialLifetimeMs,
   maxRevocations,
   maxRevocationsById,
-} from "../../src/ledger/revocations.js";
-import { tenantOperations } from "../../src/protocol/tenant-operations.js";
+} from "../../src/control/ledger/revocations.js";
 import { Bench, faultOf, unwrap } from "../cluster/nats-server/support.js";
 import { drawCertificates } from "../e2e/certificates.js";
 import { pageText } from "../project/docs/pages.js";

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AlterTableOptions } from "../../cluster/client/cluster-types.js";
 import type { Client, Table } from "../../cluster/client/index.js";
-import { limits } from "../../src/config/limits.js";
+import { limits } from "../../src/base/config/limits.js";
+import { simulate } from "../cluster/backup/simulated.js";
 import { codeIn, pageText, rowsUnder } from "../project/docs/pages.js";
-import { simulate } from "../scripts/backup/simulated.js";
 
 const page = pageText("docs/develop/tables.md");
 const listedUnder = (heading: string): unknown[] => rowsUnder(page, heading).map(([cell]) => codeIn(cell)[0]);

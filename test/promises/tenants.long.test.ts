@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client, Key } from "../../cluster/client/index.js";
-import { emptyBytes } from "../../src/kernel/bytes.js";
-import { noTenant, tenantOfOp } from "../../src/load/tenant-group.js";
-import type { Op } from "../../src/query/exec.js";
-import { decodeRangeFilter } from "../../src/query/tenant-filter.js";
-import { positionOf, rangeOfPrefix } from "../../src/table/key.js";
+import { emptyBytes } from "../../src/base/kernel/bytes.js";
+import type { Op } from "../../src/data/query/exec.js";
+import { decodeRangeFilter } from "../../src/data/query/tenant-filter.js";
+import { positionOf, rangeOfPrefix } from "../../src/data/table/key.js";
+import { noTenant, tenantOfOp } from "../../src/prediction/load/tenant-group.js";
+import { simulate } from "../cluster/backup/simulated.js";
 import { testHash } from "../hash.js";
-import { simulate } from "../scripts/backup/simulated.js";
 
 describe("the manual on tenants", function () {
   this.timeout(120_000);

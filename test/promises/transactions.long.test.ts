@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { faultIn } from "../../actors/router/faults.js";
 import type { Client, Table } from "../../cluster/client/index.js";
-import { uncommittedVersion } from "../../src/fragment/step.js";
-import type { Fields } from "../../src/kernel/fields.js";
+import type { Fields } from "../../src/base/kernel/fields.js";
+import { uncommittedVersion } from "../../src/data/fragment/step.js";
 import { SimulatedCluster } from "../actors/router/simulated-cluster.js";
-import { simulate } from "../scripts/backup/simulated.js";
+import { simulate } from "../cluster/backup/simulated.js";
 
 async function newTable(db: Client): Promise<Table> {
   await db.admin.createTable({ name: "t", partitioning: "range", splitAt: ["m"] });

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { type Permissions, permissionsOf } from "../../cluster/nats-server/roles.js";
 import { publishOf } from "../../cluster/nats-server/users.js";
-import { limits } from "../../src/config/limits.js";
-import { type Feature, featureVersions, protocolVersion, releaseOf } from "../../src/config/versions.js";
+import { limits } from "../../src/base/config/limits.js";
+import { type Feature, featureVersions, protocolVersion, releaseOf } from "../../src/base/config/versions.js";
 import { generatedConfig } from "../project/docs/nats-config.js";
 import { codeIn, pageText, sectionOf, tableIn } from "../project/docs/pages.js";
 

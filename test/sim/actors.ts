@@ -3,10 +3,10 @@
 import { createLeader } from "../../actors/leader.js";
 import { createNode } from "../../actors/node.js";
 import { createRouter } from "../../actors/router.js";
-import { type ChunksRequest, chunksJob, readChunks } from "../../src/fragment/chunk-reader.js";
-import { type DigestRequest, digestJob, digestTree } from "../../src/fragment/digest.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import { defaultSharing } from "../../src/log/shared-writer.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import { type ChunksRequest, chunksJob, readChunks } from "../../src/data/fragment/chunk-reader.js";
+import { type DigestRequest, digestJob, digestTree } from "../../src/data/fragment/digest.js";
+import { defaultSharing } from "../../src/replication/log/shared-writer.js";
 import type { Cast } from "./cast.js";
 
 /** Short, so that every fragment has several turns in a run. */

@@ -1,10 +1,10 @@
 // The cache of a simulated store, as one process sees it. Contents never depend on it; it decides which reads need a
 // prefetch and how long that takes, and counts the reads that would have blocked the event loop.
 
-import type { Store, StoreEntry } from "../../src/fragment/store.js";
-import { type Bytes, byteText } from "../../src/kernel/bytes.js";
-import type { StoreRead, StoreSpan, StoreWrite } from "../../src/kernel/effect.js";
-import type { Random } from "../../src/kernel/random.js";
+import { type Bytes, byteText } from "../../src/base/kernel/bytes.js";
+import type { StoreRead, StoreSpan, StoreWrite } from "../../src/base/kernel/effect.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import type { Store, StoreEntry } from "../../src/data/fragment/store.js";
 
 export interface CacheConditions {
   /** Data is evicted this long after it was loaded or written. */

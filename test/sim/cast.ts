@@ -3,11 +3,11 @@
 
 import type { LeaderConfig } from "../../actors/leader/config.js";
 import type { NodeConfig } from "../../actors/node.js";
-import type { Timing } from "../../src/config/limits.js";
-import type { CopyBounds } from "../../src/fragment/copy-rate.js";
-import type { Store } from "../../src/fragment/store.js";
-import type { Actor } from "../../src/kernel/effect.js";
-import type { Sharing } from "../../src/log/shared-writer.js";
+import type { Timing } from "../../src/base/config/limits.js";
+import type { Actor } from "../../src/base/kernel/effect.js";
+import type { CopyBounds } from "../../src/data/fragment/copy-rate.js";
+import type { Store } from "../../src/data/fragment/store.js";
+import type { Sharing } from "../../src/replication/log/shared-writer.js";
 import type { Jobs, StoreJobs } from "./compute.js";
 import type { DiskConditions } from "./disk.js";
 

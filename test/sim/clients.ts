@@ -1,11 +1,11 @@
 // Simulated clients, each sending one request at a time through the routers.
 // The history contains only their requests, the replies that reached them, and the true time of both.
 
-import { type Attempt, type AttemptOutcome, createAttempt } from "../../scripts/lab/consistency/attempt.js";
-import type { Entry } from "../../scripts/lab/consistency/history.js";
-import type { Plan, Workload } from "../../scripts/lab/consistency/workload.js";
-import type { Random } from "../../src/kernel/random.js";
-import { subjects } from "../../src/names/subjects.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { type Attempt, type AttemptOutcome, createAttempt } from "../../tools/lab/consistency/attempt.js";
+import type { Entry } from "../../tools/lab/consistency/history.js";
+import type { Plan, Workload } from "../../tools/lab/consistency/workload.js";
 import type { World } from "./world.js";
 
 const tryTimeoutMs = 3000;

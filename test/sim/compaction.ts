@@ -1,7 +1,7 @@
 // Compaction of a node's store as its actors experience it: slow steps during the copy, no flushes during the swap, and
 // an incident if the disk fills or the node is killed. The contents of the store do not change.
 
-import type { Random } from "../../src/kernel/random.js";
+import type { Random } from "../../src/base/kernel/random.js";
 import { calmHost } from "./host.js";
 import type { Seat, World } from "./world.js";
 

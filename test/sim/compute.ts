@@ -1,9 +1,9 @@
 // A simulated worker pool whose results may be late, reordered or lost.
 
-import type { Store } from "../../src/fragment/store.js";
-import type { WorldMessage } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import type { Random } from "../../src/kernel/random.js";
+import type { WorldMessage } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import type { Store } from "../../src/data/fragment/store.js";
 import type { Clock } from "./clock.js";
 
 export type Jobs = Readonly<Record<string, (input: unknown) => unknown>>;

@@ -1,7 +1,7 @@
 // A simulated disk of limited size. As in production, it is measured at intervals, and freed pages stay in the file.
 
-import type { Store } from "../../src/fragment/store.js";
-import type { StoreSpace } from "../../src/load/store-space.js";
+import type { Store } from "../../src/data/fragment/store.js";
+import type { StoreSpace } from "../../src/data/fragment/store-space.js";
 import type { SimStore } from "./store.js";
 
 export interface DiskConditions {

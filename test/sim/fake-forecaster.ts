@@ -3,17 +3,22 @@
 // - The values depend only on the seed, not on the clients' load. Their purpose is to stress the planner.
 // - At the end, forecasts stop and the policy becomes `static`.
 
-import { supports } from "../../src/config/versions.js";
-import { daySlots, horizonNames, horizonSteps } from "../../src/forecast/horizons.js";
-import { quantileCount, quantileLevels } from "../../src/forecast/quantiles.js";
-import { pathCount } from "../../src/forecast/ranks.js";
-import type { TotalHistory } from "../../src/forecast/total-history.js";
-import type { Random } from "../../src/kernel/random.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { subjects } from "../../src/names/subjects.js";
-import { type ForecastNews, quietForecaster, type SeriesNews, type TotalNews } from "../../src/protocol/forecast.js";
-import { encodeNews } from "../../src/protocol/forecast-codec.js";
-import { goodRecord } from "../src/forecast/records.js";
+import {
+  type ForecastNews,
+  quietForecaster,
+  type SeriesNews,
+  type TotalNews,
+} from "../../src/api/protocol/forecast.js";
+import { encodeNews } from "../../src/api/protocol/forecast-codec.js";
+import { supports } from "../../src/base/config/versions.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { daySlots, horizonNames, horizonSteps } from "../../src/prediction/forecast/horizons.js";
+import { quantileCount, quantileLevels } from "../../src/prediction/forecast/quantiles.js";
+import { pathCount } from "../../src/prediction/forecast/ranks.js";
+import type { TotalHistory } from "../../src/prediction/forecast/total-history.js";
+import { goodRecord } from "../src/prediction/forecast/records.js";
 import { epochMs } from "./clock.js";
 import type { World } from "./world.js";
 

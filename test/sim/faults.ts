@@ -2,15 +2,15 @@
 // Faults stay within the guarantees: at most one disk is lost or rolled back per `damageGapMs`, and the log loses
 // records only after all hosts have been up and connected for a while.
 
-import type { Plan, WorkloadTable } from "../../scripts/lab/consistency/workload.js";
-import { metadataKey } from "../../src/fragment/layout.js";
-import { decodeReplicaMetadata, isConsistent } from "../../src/fragment/replica.js";
-import type { Random } from "../../src/kernel/random.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { decodeLedgerRecord } from "../../src/ledger/record.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { segmentStart } from "../../src/names/log-segments.js";
-import { fragmentOfSubject, isSharedLog, segmentOfSubject, streams, subjects } from "../../src/names/subjects.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import { segmentStart } from "../../src/base/names/log-segments.js";
+import { fragmentOfSubject, isSharedLog, segmentOfSubject, streams, subjects } from "../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { decodeLedgerRecord } from "../../src/control/ledger/record.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { metadataKey } from "../../src/data/fragment/layout.js";
+import { decodeReplicaMetadata, isConsistent } from "../../src/data/fragment/replica.js";
+import type { Plan, WorkloadTable } from "../../tools/lab/consistency/workload.js";
 import { damageLeft } from "./check/damage.js";
 import { compact } from "./compaction.js";
 import { calmHost } from "./host.js";

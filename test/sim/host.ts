@@ -3,11 +3,11 @@
 // - A paused process queues its messages, and handles them and its overdue timers when it resumes.
 // - Commits are visible to the next step at once.
 
-import { protocolVersion } from "../../src/config/versions.js";
-import type { Actor, ActorId, Prefetched, ReplyTo, Request, WorldMessage } from "../../src/kernel/effect.js";
-import { Kernel, type Outward, type World } from "../../src/kernel/kernel.js";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
-import type { Random } from "../../src/kernel/random.js";
+import { protocolVersion } from "../../src/base/config/versions.js";
+import type { Actor, ActorId, Prefetched, ReplyTo, Request, WorldMessage } from "../../src/base/kernel/effect.js";
+import { Kernel, type Outward, type World } from "../../src/base/kernel/kernel.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
+import type { Random } from "../../src/base/kernel/random.js";
 import type { SimCache } from "./cache.js";
 import type { Alarm, Clock, HostClock } from "./clock.js";
 import type { Computed, ComputePool } from "./compute.js";

@@ -4,10 +4,10 @@
 // - Reads may see stale state, as from a former stream leader. Appends never do.
 // - A subscription delivers in order and skips only removed records. Truncation is reported as `regressed`.
 
-import type { AppendOutcome, LogRecord, LogSubject, ReadOutcome, StreamOutcome } from "../../src/kernel/effect.js";
-import type { Random } from "../../src/kernel/random.js";
-import { batchPeriodMs, expeditedForMs } from "../../src/log/pull-pace.js";
-import { isLogStream, isSharedLog, segmentOfSubject } from "../../src/names/subjects.js";
+import type { AppendOutcome, LogRecord, LogSubject, ReadOutcome, StreamOutcome } from "../../src/base/kernel/effect.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import { isLogStream, isSharedLog, segmentOfSubject } from "../../src/base/names/subjects.js";
+import { batchPeriodMs, expeditedForMs } from "../../src/replication/log/pull-pace.js";
 import { type Alarm, type Clock, epochMs } from "./clock.js";
 import type { Network } from "./network.js";
 

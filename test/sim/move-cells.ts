@@ -1,6 +1,13 @@
 // Coverage of crashes during moves, by strategy, phase and crashed process.
 
-import { firstPhase, type MovePhase, mayFollow, movePhases, type Strategy, strategies } from "../../src/ledger/move.js";
+import {
+  firstPhase,
+  type MovePhase,
+  mayFollow,
+  movePhases,
+  type Strategy,
+  strategies,
+} from "../../src/control/ledger/move.js";
 
 export const victims = ["source", "destination", "leader"] as const;
 export type Victim = (typeof victims)[number];

@@ -1,10 +1,10 @@
 // Watches the ledger and crashes a move's source, destination or leader in a chosen phase.
 // A crash counts for a phase only if the move was still in it, or passed through it in that very record.
 
-import type { Random } from "../../src/kernel/random.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { firstPhase, type MovePhase, type MoveView, type PastMove } from "../../src/ledger/move.js";
-import type { ClusterView } from "../../src/ledger/view.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { firstPhase, type MovePhase, type MoveView, type PastMove } from "../../src/control/ledger/move.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import { type Cell, cellName, entered, victims } from "./move-cells.js";
 import type { Seat, World } from "./world.js";
 

@@ -1,12 +1,12 @@
 // A simulated administrator who starts and cancels moves, based on the stored ledger.
 
-import type { Random } from "../../src/kernel/random.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { emptyView, fold } from "../../src/ledger/fold.js";
-import { firstPhase, moveNumber, type Strategy } from "../../src/ledger/move.js";
-import { decodeLedgerRecord } from "../../src/ledger/record.js";
-import type { ClusterView, FragmentView } from "../../src/ledger/view.js";
-import { streams, subjects } from "../../src/names/subjects.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { emptyView, fold } from "../../src/control/ledger/fold.js";
+import { firstPhase, moveNumber, type Strategy } from "../../src/control/ledger/move.js";
+import { decodeLedgerRecord } from "../../src/control/ledger/record.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
 import type { MoveCrashes } from "./move-crashes.js";
 import type { Profile } from "./profile.js";
 import type { World } from "./world.js";

@@ -3,11 +3,11 @@
 // - The outcome `nobody` means that there is no subscriber. A paused or partitioned one causes a timeout.
 // - A request reaches all subscribers (one per queue group), and the first reply wins.
 
-import { limits } from "../../src/config/limits.js";
-import type { AskOutcome, ReplyTo, Request } from "../../src/kernel/effect.js";
-import { fault } from "../../src/kernel/fault.js";
-import { pack, unpack } from "../../src/kernel/msgpack.js";
-import type { Random } from "../../src/kernel/random.js";
+import { limits } from "../../src/base/config/limits.js";
+import type { AskOutcome, ReplyTo, Request } from "../../src/base/kernel/effect.js";
+import { fault } from "../../src/base/kernel/fault.js";
+import { pack, unpack } from "../../src/base/kernel/msgpack.js";
+import type { Random } from "../../src/base/kernel/random.js";
 import type { Alarm, Clock } from "./clock.js";
 
 /** Delays and failure rates of all links, drawn for each run. */

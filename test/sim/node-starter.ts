@@ -3,9 +3,9 @@
 // - At the end, all nodes run.
 
 import { type Figures, figuresIn } from "../../cluster/scaling/scaler.js";
-import type { Random } from "../../src/kernel/random.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { subjects } from "../../src/names/subjects.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
 import type { Seat, World } from "./world.js";
 
 const lookMs = 500;

@@ -2,20 +2,20 @@
 // - At most one row has an address at any time, despite crashes, splits, moves and retries.
 // - In the end, each address is claimed by exactly its row, and unused addresses are available.
 
-import type { CheckResult } from "../../scripts/lab/consistency/history.js";
-import { expiryOf, withoutExpiry } from "../../src/fragment/expiry.js";
-import { documentStart, metadataKey, positionOfRowKey, rowRange } from "../../src/fragment/layout.js";
-import { decodeLockEntry, isLockEntry, parseLockPosition } from "../../src/fragment/lock-entry.js";
-import { decodeReplicaMetadata, isCompleteReplica } from "../../src/fragment/replica.js";
-import { emptyBytes, toHex } from "../../src/kernel/bytes.js";
-import type { Random } from "../../src/kernel/random.js";
-import { tableNamed } from "../../src/ledger/lookup.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { subjects } from "../../src/names/subjects.js";
-import { ownerIn } from "../../src/query/claims.js";
-import { decodeDocument } from "../../src/query/document.js";
-import type { Document } from "../../src/query/query.js";
-import { decodeKey } from "../../src/table/key.js";
+import { emptyBytes, toHex } from "../../src/base/kernel/bytes.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { tableNamed } from "../../src/control/ledger/lookup.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { expiryOf, withoutExpiry } from "../../src/data/fragment/expiry.js";
+import { documentStart, metadataKey, positionOfRowKey, rowRange } from "../../src/data/fragment/layout.js";
+import { decodeLockEntry, isLockEntry, parseLockPosition } from "../../src/data/fragment/lock-entry.js";
+import { decodeReplicaMetadata, isCompleteReplica } from "../../src/data/fragment/replica.js";
+import { ownerIn } from "../../src/data/query/claims.js";
+import { decodeDocument } from "../../src/data/query/document.js";
+import type { Document } from "../../src/data/query/query.js";
+import { decodeKey } from "../../src/data/table/key.js";
+import type { CheckResult } from "../../tools/lab/consistency/history.js";
 import { damageLeft } from "./check/damage.js";
 import type { World } from "./world.js";
 

@@ -1,8 +1,8 @@
 // Draws each run's fault kinds and rates from its seed.
 // Combinations beyond the guarantees are excluded: a run loses log records or disks, never both.
 
-import type { CopyBounds } from "../../src/fragment/copy-rate.js";
-import { type Random, seededRandom } from "../../src/kernel/random.js";
+import { type Random, seededRandom } from "../../src/base/kernel/random.js";
+import type { CopyBounds } from "../../src/data/fragment/copy-rate.js";
 import { type ComputeConditions, calmCompute } from "./compute.js";
 import { calmLog, type LogConditions } from "./log.js";
 import { type Cell, cells } from "./move-cells.js";

@@ -3,13 +3,13 @@
 
 import assert from "node:assert/strict";
 import type { LeaderConfig } from "../../actors/leader/config.js";
-import type { Effect } from "../../src/kernel/effect.js";
-import { fieldsOf } from "../../src/kernel/fields.js";
-import { applyEvent, emptyView } from "../../src/ledger/fold.js";
-import { decodeLedgerRecord } from "../../src/ledger/record.js";
-import { streams, subjects } from "../../src/names/subjects.js";
-import { countOn, countsOf } from "../../src/placement/load.js";
-import type { Heartbeat } from "../../src/protocol/control.js";
+import type { Heartbeat } from "../../src/api/protocol/control.js";
+import type { Effect } from "../../src/base/kernel/effect.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
+import { applyEvent, emptyView } from "../../src/control/ledger/fold.js";
+import { decodeLedgerRecord } from "../../src/control/ledger/record.js";
+import { countOn, countsOf } from "../../src/control/placement/load.js";
 import { SmallCluster } from "../actors/node/small-cluster.js";
 
 const fragments = Number(process.env.FORESHARD_RESIZE_FRAGMENTS ?? 18);

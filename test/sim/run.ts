@@ -2,16 +2,16 @@
 // - The same seed gives the same run and the same trace hash.
 // - A run passes only if every checker passed and had enough data.
 
-import type { Feature } from "../../scripts/lab/combined/features.js";
-import { type CheckResult, type Entry, passed } from "../../scripts/lab/consistency/history.js";
-import { Transactions, type TransactionsWorld, transactionTable } from "../../scripts/lab/consistency/transactions.js";
-import { createWorkload, type WorkloadTable } from "../../scripts/lab/consistency/workload.js";
-import { defaultTiming } from "../../src/config/limits.js";
-import type { Hash } from "../../src/kernel/hash.js";
-import { seededRandom } from "../../src/kernel/random.js";
-import type { ClusterView } from "../../src/ledger/view.js";
-import { defaultSharing, type Sharing } from "../../src/log/shared-writer.js";
-import { subjects } from "../../src/names/subjects.js";
+import { defaultTiming } from "../../src/base/config/limits.js";
+import type { Hash } from "../../src/base/kernel/hash.js";
+import { seededRandom } from "../../src/base/kernel/random.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import type { ClusterView } from "../../src/control/ledger/view.js";
+import { defaultSharing, type Sharing } from "../../src/replication/log/shared-writer.js";
+import type { Feature } from "../../tools/lab/combined/features.js";
+import { type CheckResult, type Entry, passed } from "../../tools/lab/consistency/history.js";
+import { Transactions, type TransactionsWorld, transactionTable } from "../../tools/lab/consistency/transactions.js";
+import { createWorkload, type WorkloadTable } from "../../tools/lab/consistency/workload.js";
 import type { CacheCounts } from "./cache.js";
 import type { Cast, Shape } from "./cast.js";
 import { damageLeft } from "./check/damage.js";

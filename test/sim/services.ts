@@ -3,9 +3,9 @@
 // - A tenant exceeds its quota only slightly, and its reported usage is exact in the end.
 // - A session that was seen to expire never reappears on any replica, and its key can be reused.
 
-import type { CheckResult } from "../../scripts/lab/consistency/history.js";
-import type { Random } from "../../src/kernel/random.js";
-import { subjects } from "../../src/names/subjects.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import type { CheckResult } from "../../tools/lab/consistency/history.js";
 import type { World } from "./world.js";
 
 const grantedMs = 2500;

@@ -4,11 +4,11 @@
 // - Range digests change with each commit, and each flush runs one of their background scans.
 
 import { deflateRawSync, inflateRawSync } from "node:zlib";
-import { allRows, DigestBuckets } from "../../src/fragment/digest-buckets.js";
-import { isRowKey } from "../../src/fragment/layout.js";
-import { bucketRange } from "../../src/fragment/range-digests.js";
-import type { Compression, Space, Store, StoreEntry, StoreIncident } from "../../src/fragment/store.js";
-import type { StoreClear, StoreWrite } from "../../src/kernel/effect.js";
+import type { StoreClear, StoreWrite } from "../../src/base/kernel/effect.js";
+import { allRows, DigestBuckets } from "../../src/data/fragment/digest-buckets.js";
+import { isRowKey } from "../../src/data/fragment/layout.js";
+import { bucketRange } from "../../src/data/fragment/range-digests.js";
+import type { Compression, Space, Store, StoreEntry, StoreIncident } from "../../src/data/fragment/store.js";
 import { testHash } from "../hash.js";
 
 interface Undo {

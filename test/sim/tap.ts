@@ -1,9 +1,9 @@
 // Wraps each simulated actor to observe, and optionally alter, its messages and effects.
 // Exceptions are reported and rethrown, so that supervision works as in production.
 
-import type { Context, Message } from "../../src/kernel/context.js";
-import type { Actor, ActorId, Effect, Effects, WorldMessage } from "../../src/kernel/effect.js";
-import { fragmentOfSubject, isSharedLog } from "../../src/names/subjects.js";
+import type { Context, Message } from "../../src/base/kernel/context.js";
+import type { Actor, ActorId, Effect, Effects, WorldMessage } from "../../src/base/kernel/effect.js";
+import { fragmentOfSubject, isSharedLog } from "../../src/base/names/subjects.js";
 
 const logSubjects = "foreshard.log.";
 

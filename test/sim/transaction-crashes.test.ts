@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { loadHash } from "../../cluster/platform/hash.js";
-import { defaultTiming } from "../../src/config/limits.js";
-import { lockIndexRange } from "../../src/fragment/layout.js";
-import type { Message } from "../../src/kernel/context.js";
-import { subjects } from "../../src/names/subjects.js";
-import type { Op } from "../../src/query/exec.js";
-import type { Phase } from "../../src/query/phase.js";
+import { defaultTiming } from "../../src/base/config/limits.js";
+import type { Message } from "../../src/base/kernel/context.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { lockIndexRange } from "../../src/data/fragment/layout.js";
+import type { Op } from "../../src/data/query/exec.js";
+import type { Phase } from "../../src/data/query/phase.js";
 import { realCast } from "./actors.js";
 import type { Shape } from "./cast.js";
 import { profileOf } from "./profile.js";

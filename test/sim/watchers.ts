@@ -2,10 +2,10 @@
 // A failed poll is retried with the same cursor. A new feed starts after TRIMMED, and after BAD_CURSOR if a stream has
 // lost records.
 
-import type { Feed, FeedChange } from "../../scripts/lab/consistency/feed.js";
-import { keyFromAnswer } from "../../scripts/lab/consistency/workload.js";
-import type { Random } from "../../src/kernel/random.js";
-import { subjects } from "../../src/names/subjects.js";
+import type { Random } from "../../src/base/kernel/random.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import type { Feed, FeedChange } from "../../tools/lab/consistency/feed.js";
+import { keyFromAnswer } from "../../tools/lab/consistency/workload.js";
 import type { World } from "./world.js";
 
 const waitMs = 400;

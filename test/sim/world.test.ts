@@ -1,13 +1,13 @@
 // Tests the simulator's own log, disks, network and hosts.
 
 import assert from "node:assert/strict";
-import { defaultTiming } from "../../src/config/limits.js";
-import { defaultCopyBounds } from "../../src/fragment/copy-rate.js";
-import type { Context, Message } from "../../src/kernel/context.js";
-import type { Actor, AppendOutcome, Effects } from "../../src/kernel/effect.js";
-import { none } from "../../src/kernel/effect.js";
-import { seededRandom } from "../../src/kernel/random.js";
-import { streams, subjects } from "../../src/names/subjects.js";
+import { defaultTiming } from "../../src/base/config/limits.js";
+import type { Context, Message } from "../../src/base/kernel/context.js";
+import type { Actor, AppendOutcome, Effects } from "../../src/base/kernel/effect.js";
+import { none } from "../../src/base/kernel/effect.js";
+import { seededRandom } from "../../src/base/kernel/random.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
+import { defaultCopyBounds } from "../../src/data/fragment/copy-rate.js";
 import type { Cast, Shape } from "./cast.js";
 import { Clock } from "./clock.js";
 import { calmLog, LogServer, logServer, type TailMessage } from "./log.js";

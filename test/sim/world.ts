@@ -3,12 +3,12 @@
 // - A restarted host is a new process on the same disk: new incarnation, boot count + 1.
 // - An exception in an actor does not stop the run. It is recorded, and the host restarts as in production.
 
-import type { Store } from "../../src/fragment/store.js";
-import type { Message } from "../../src/kernel/context.js";
-import type { ActorId, Request } from "../../src/kernel/effect.js";
-import { type Random, seededRandom } from "../../src/kernel/random.js";
-import { legacyIncarnation } from "../../src/legacy/processes.js";
-import { queues, streams, subjects } from "../../src/names/subjects.js";
+import type { Message } from "../../src/base/kernel/context.js";
+import type { ActorId, Request } from "../../src/base/kernel/effect.js";
+import { type Random, seededRandom } from "../../src/base/kernel/random.js";
+import { queues, streams, subjects } from "../../src/base/names/subjects.js";
+import type { Store } from "../../src/data/fragment/store.js";
+import { legacyIncarnation } from "../../src/data/legacy/processes.js";
 import { type CacheConditions, CacheCounts, SimCache } from "./cache.js";
 import type { Cast, Shape } from "./cast.js";
 import { Clock, HostClock } from "./clock.js";

@@ -1,14 +1,14 @@
 // Describes messages in a few words. Times, ids, hashes and sizes are left out, so that a transcript changes only when
 // the protocol does.
 
-import { decodeRecord, type RowChange } from "../../src/fragment/record.js";
-import type { Bytes } from "../../src/kernel/bytes.js";
-import type { LedgerEvent } from "../../src/ledger/event.js";
-import { firstPhase } from "../../src/ledger/move.js";
-import { decodeLedgerRecord } from "../../src/ledger/record.js";
-import { decodeExec, decodeExecReply } from "../../src/protocol/exec-codec.js";
-import { decodePeerAnswer, decodePeerRequest, type PeerRequest } from "../../src/protocol/peer.js";
-import type { Op, OpResult } from "../../src/query/exec.js";
+import { decodeExec, decodeExecReply } from "../../src/api/protocol/exec-codec.js";
+import { decodePeerAnswer, decodePeerRequest, type PeerRequest } from "../../src/api/protocol/peer.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
+import type { LedgerEvent } from "../../src/control/ledger/event.js";
+import { firstPhase } from "../../src/control/ledger/move.js";
+import { decodeLedgerRecord } from "../../src/control/ledger/record.js";
+import { decodeRecord, type RowChange } from "../../src/data/fragment/record.js";
+import type { Op, OpResult } from "../../src/data/query/exec.js";
 import { testHash } from "../hash.js";
 import { must } from "../results.js";
 

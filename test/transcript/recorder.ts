@@ -2,9 +2,9 @@
 // Every message takes the same time, so their order follows from the protocol and not from the seed.
 
 import assert from "node:assert/strict";
-import { defaultTiming } from "../../src/config/limits.js";
-import type { Effect, WorldMessage } from "../../src/kernel/effect.js";
-import { isLogStream, streams } from "../../src/names/subjects.js";
+import { defaultTiming } from "../../src/base/config/limits.js";
+import type { Effect, WorldMessage } from "../../src/base/kernel/effect.js";
+import { isLogStream, streams } from "../../src/base/names/subjects.js";
 import { testHash } from "../hash.js";
 import { realCast } from "../sim/actors.js";
 import type { Cast, Shape } from "../sim/cast.js";

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
-import { subjects } from "../../src/names/subjects.js";
+import { subjects } from "../../src/base/names/subjects.js";
 import { Recorder } from "./recorder.js";
 
 /** Each seed has other clock rates, ids and heartbeat times. All must give the same transcript. */

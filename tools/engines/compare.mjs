@@ -10,11 +10,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { advise } from "../../dist/cluster/platform/page-cache.js";
-import { runTrial, withCleanup } from "../../dist/scripts/lab/live/cleanup.js";
-import { NodeLimiter } from "../../dist/scripts/lab/live/node-limits.js";
-import { orderKeyOf, orderOf } from "../../dist/scripts/lab/load/orders.js";
-import { indexKey, rowKey, rowValue } from "../../dist/src/fragment/layout.js";
-import { pack } from "../../dist/src/kernel/msgpack.js";
+import { pack } from "../../dist/src/base/kernel/msgpack.js";
+import { indexKey, rowKey, rowValue } from "../../dist/src/data/fragment/layout.js";
+import { runTrial, withCleanup } from "../../dist/tools/lab/live/cleanup.js";
+import { NodeLimiter } from "../../dist/tools/lab/live/node-limits.js";
+import { orderKeyOf, orderOf } from "../../dist/tools/lab/load/orders.js";
 import { engines } from "./engines.mjs";
 
 const text = (fallback) => ({ type: "string", default: fallback });

@@ -4,7 +4,7 @@
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { openStore } from "../../dist/cluster/store/store.js";
-import { afterBytes } from "../../dist/src/kernel/bytes.js";
+import { afterBytes } from "../../dist/src/base/kernel/bytes.js";
 
 const MiB = 1024 * 1024;
 const packageIn = (folder, name) => createRequire(join(resolve(folder), "index.js"))(name);

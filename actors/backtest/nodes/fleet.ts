@@ -4,7 +4,7 @@
 // - A fill or drain that is reversed continues from the data that the node has.
 // - The node that stopped last returns first, since its parked data is the most recent.
 
-import { defaultParkedHours } from "../../../src/fragment/parked.js";
+import { defaultParkedHours } from "../../../src/data/fragment/parked.js";
 import type { ResizeCost } from "./resize-cost.js";
 
 export interface Period {

@@ -2,8 +2,8 @@
 // - A policy sees the load of completed steps only.
 // - A step is overloaded if, at any time in it, the load or the data exceeds what the serving nodes can hold.
 
-import { nodesForData } from "../../../src/storage/node-count.js";
-import { diskShares } from "../../../src/storage/tuning.js";
+import { nodesForData } from "../../../src/control/storage/node-count.js";
+import { diskShares } from "../../../src/control/storage/tuning.js";
 import { Fleet } from "./fleet.js";
 import type { ResizeCost } from "./resize-cost.js";
 

@@ -1,10 +1,10 @@
 // Runs the leader's scaling controller in a backtest. A load of 1 is a node's usable capacity, as for every rival.
 
-import type { SpecialCalendar } from "../../../src/forecast/calendar.js";
-import { CalendarIndex } from "../../../src/forecast/calendar.js";
-import { daySlots } from "../../../src/forecast/horizons.js";
-import { SpecialTotal } from "../../../src/forecast/total-history.js";
-import { ScalingController } from "../../../src/scaling/controller.js";
+import type { SpecialCalendar } from "../../../src/prediction/forecast/calendar.js";
+import { CalendarIndex } from "../../../src/prediction/forecast/calendar.js";
+import { daySlots } from "../../../src/prediction/forecast/horizons.js";
+import { SpecialTotal } from "../../../src/prediction/forecast/total-history.js";
+import { ScalingController } from "../../../src/prediction/scaling/controller.js";
 import type { Conditions, Scaler } from "./model.js";
 
 export function predictiveScaler(

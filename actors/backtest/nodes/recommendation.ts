@@ -2,7 +2,7 @@
 // - A history that is too short or incomplete never leads to fewer nodes, or to scaling.
 // - The rivals are never recommended, because their settings were chosen in hindsight.
 
-import { dayMs } from "../../../src/text/time-zone.js";
+import { dayMs } from "../../../src/base/text/time-zone.js";
 import { cheapestFixedSize, fixedRun } from "./hindsight.js";
 import { allowedViolations } from "./model.js";
 import { minDays, overloadShareOf, type Study } from "./study.js";

@@ -1,14 +1,14 @@
 // The policies that predictive scaling is compared with: the Kubernetes autoscaler's algorithm and a weekly timetable.
 // - Their decisions use past load only, but their settings are tuned in hindsight, which favors them.
 
+import { formatDuration } from "../../../src/base/text/duration.js";
+import { dayMs } from "../../../src/base/text/time-zone.js";
 import {
   defaultTargetOptions,
   type Recommendation,
   type TargetOptions,
   targetNodes,
-} from "../../../src/scaling/target.js";
-import { formatDuration } from "../../../src/text/duration.js";
-import { dayMs } from "../../../src/text/time-zone.js";
+} from "../../../src/prediction/scaling/target.js";
 import { cheapestFixedSize } from "./hindsight.js";
 import { allowedViolations, epsilon, hourMs, type NodeRun, type Scaler, type Scenario, simulate } from "./model.js";
 

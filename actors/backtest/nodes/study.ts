@@ -1,7 +1,7 @@
 // Compares predictive scaling with a fixed cluster, a timetable, the Kubernetes algorithm and the optimum, all on the
 // same load and at the same overload budget.
 
-import { dayMs } from "../../../src/text/time-zone.js";
+import { dayMs } from "../../../src/base/text/time-zone.js";
 import { cheapestFixedSize, fixedRun, lowerBoundRun, optimalRun } from "./hindsight.js";
 import {
   allowedViolations,

@@ -3,9 +3,9 @@
 // They do not wait if no node has parked rows, if the cluster is as large as it ever was, or for a node that is new.
 // They also wait for moves onto parked rows. Each parks rows on its source, which may allow another such move.
 
-import type { ClusterView } from "../../../src/ledger/view.js";
-import type { NodeId } from "../../../src/names/subjects.js";
-import type { Ring } from "../../../src/ring/ring.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import type { Ring } from "../../../src/control/placement/ring.js";
 import type { Sessions } from "../sessions.js";
 import { moveTuning } from "../tuning.js";
 

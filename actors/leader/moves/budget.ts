@@ -2,10 +2,10 @@
 // a tiny fragment or onto parked rows, mostly waits for ledger records, and counts for less the more fragments there are.
 // Invariant: a node without moves can start one, so a resize ends however slow the nodes are.
 
-import type { MoveView } from "../../../src/ledger/move.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import type { NodeId } from "../../../src/names/subjects.js";
-import { sum } from "../../../src/placement/shares.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import type { MoveView } from "../../../src/control/ledger/move.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { sum } from "../../../src/control/placement/shares.js";
 import { policyOf } from "../planner.js";
 import type { LeaderState } from "../state.js";
 import { moveTuning } from "../tuning.js";

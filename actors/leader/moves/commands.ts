@@ -1,14 +1,14 @@
 // Validates commands that start, cancel or roll back moves. Each rejection says what would be allowed.
 
-import { limits } from "../../../src/config/limits.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Fault, fail, ok, type Result } from "../../../src/kernel/fault.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import { isReshaping, replicaOn } from "../../../src/ledger/fold.js";
-import { tableNamed } from "../../../src/ledger/lookup.js";
-import { type Move, moveNumber, moveOfNumber, type Strategy } from "../../../src/ledger/move.js";
-import type { FragmentView, NodeView } from "../../../src/ledger/view.js";
-import type { AdminRequest } from "../../../src/protocol/admin-codec.js";
+import type { AdminRequest } from "../../../src/api/protocol/admin-codec.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Fault, fail, ok, type Result } from "../../../src/base/kernel/fault.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { isReshaping, replicaOn } from "../../../src/control/ledger/fold.js";
+import { tableNamed } from "../../../src/control/ledger/lookup.js";
+import { type Move, moveNumber, moveOfNumber, type Strategy } from "../../../src/control/ledger/move.js";
+import type { FragmentView, NodeView } from "../../../src/control/ledger/view.js";
 import { lacksRoomFor } from "../capacity.js";
 import type { Draft } from "../draft.js";
 import { takesWork } from "../sessions.js";

@@ -1,12 +1,12 @@
 // The inputs and possible decisions of a move phase.
 
-import type { Context } from "../../../src/kernel/context.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import { replicaOn } from "../../../src/ledger/fold.js";
-import type { MoveOutcome, MovePhase, MoveView, PhaseEntry } from "../../../src/ledger/move.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import type { NodeId } from "../../../src/names/subjects.js";
-import type { ReplicaStatus } from "../../../src/protocol/control.js";
+import type { ReplicaStatus } from "../../../src/api/protocol/control.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { replicaOn } from "../../../src/control/ledger/fold.js";
+import type { MoveOutcome, MovePhase, MoveView, PhaseEntry } from "../../../src/control/ledger/move.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
 import type { Draft } from "../draft.js";
 import { furthestEpoch } from "../replicas.js";
 import type { LeaderState } from "../state.js";

@@ -1,10 +1,10 @@
 // Has the primary compare a move's source and destination, and interprets the result.
 // Only a comparison made after the phase began counts. The request is repeated until there is one.
 
-import type { MoveView } from "../../../src/ledger/move.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
-import type { Verified } from "../../../src/protocol/fields.js";
+import type { Verified } from "../../../src/api/protocol/fields.js";
+import type { FragmentId, NodeId } from "../../../src/base/names/subjects.js";
+import type { MoveView } from "../../../src/control/ledger/move.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
 import type { Session } from "../sessions.js";
 import { moveTuning } from "../tuning.js";
 import { hasReplica, isLost, type MoveContext, statusOf } from "./context.js";

@@ -1,7 +1,7 @@
 // Soft state of moves and planned handovers, which the next leader does not need.
 
-import type { Effect, Ticket } from "../../../src/kernel/effect.js";
-import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
+import type { Effect, Ticket } from "../../../src/base/kernel/effect.js";
+import type { FragmentId, NodeId } from "../../../src/base/names/subjects.js";
 import { CopyWatch } from "../copy-watch.js";
 import { Arrivals } from "./arrivals.js";
 

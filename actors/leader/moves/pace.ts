@@ -2,7 +2,7 @@
 // latency (`load/move-pacer.ts`).
 // - A node with more demand than capacity is not limited: only the moves can relieve it.
 
-import { type NodeCapacity, utilizationOf } from "../../../src/load/capacity-report.js";
+import { type NodeCapacity, utilizationOf } from "../../../src/prediction/load/capacity-report.js";
 import { moveTuning } from "../tuning.js";
 
 /**

@@ -4,8 +4,8 @@
 //   from the log and the other replicas.
 // - No replica is removed until the newest primary serves, because it may still have to fence a predecessor (I7).
 
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import type { MovePhase } from "../../../src/ledger/move.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import type { MovePhase } from "../../../src/control/ledger/move.js";
 import {
   advance,
   end,

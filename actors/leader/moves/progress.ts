@@ -1,12 +1,12 @@
 // Estimates what remains of each join and drain. The rate is that of the node's latest moves, which includes their
 // verification and handover. Until some have ended, it is the rate of the running copies.
 
-import type { Move, PastMove } from "../../../src/ledger/move.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
-import { wantedReplicas } from "../../../src/placement/repair.js";
-import { fairShares, sum } from "../../../src/placement/shares.js";
-import type { MoveLine } from "../../../src/protocol/admin.js";
+import type { MoveLine } from "../../../src/api/protocol/admin.js";
+import type { FragmentId, NodeId } from "../../../src/base/names/subjects.js";
+import type { Move, PastMove } from "../../../src/control/ledger/move.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { wantedReplicas } from "../../../src/control/placement/repair.js";
+import { fairShares, sum } from "../../../src/control/placement/shares.js";
 import { rowBytesOf } from "../disk-room.js";
 import type { LeaderState } from "../state.js";
 

@@ -1,8 +1,8 @@
 // Builds the report of running and finished moves.
 
-import type { Move, MoveView, PastMove } from "../../../src/ledger/move.js";
-import { moveNumber } from "../../../src/ledger/move.js";
-import type { MoveLine } from "../../../src/protocol/admin.js";
+import type { MoveLine } from "../../../src/api/protocol/admin.js";
+import type { Move, MoveView, PastMove } from "../../../src/control/ledger/move.js";
+import { moveNumber } from "../../../src/control/ledger/move.js";
 import type { LeaderState } from "../state.js";
 import { remainingMsOf, resizeProgress } from "./progress.js";
 

@@ -1,10 +1,10 @@
 // Decides how strictly placement is evened out. That is done only just after a join, drain or rebuild, and gives way
 // to operators and to the relief of full disks, whose moves are uneven on purpose.
 
-import type { Move } from "../../../src/ledger/move.js";
-import { requesters } from "../../../src/ledger/reshape.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import type { NodeId } from "../../../src/names/subjects.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import type { Move } from "../../../src/control/ledger/move.js";
+import { requesters } from "../../../src/control/ledger/reshape.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
 import { moveTuning } from "../tuning.js";
 import type { MovesMemory } from "./memory.js";
 

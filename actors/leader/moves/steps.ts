@@ -1,7 +1,7 @@
 // Steps that several move phases share: handing over, failing, and removing the destination.
 
-import { limits } from "../../../src/config/limits.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
 import { moveTuning } from "../tuning.js";
 
 import type { MoveContext, PhaseDecision } from "./context.js";

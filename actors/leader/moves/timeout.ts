@@ -3,7 +3,7 @@
 // - A move fails before the handover, rolls back after it, and counts as done during decommissioning.
 // - Waiting for a primary to open never times out; failover resolves that (I7).
 
-import type { LedgerEvent } from "../../../src/ledger/event.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
 import { policyOf } from "../planner.js";
 import { moveTuning } from "../tuning.js";
 import {

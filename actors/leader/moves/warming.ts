@@ -1,11 +1,11 @@
 // Has the next primary of a fragment load its hot rows before a planned handover (`node/cache-warmer.ts`).
 // Invariant: a handover waits for at most `warmingMs`, or twice that if the successor changes. A failover never waits.
 
-import { supports } from "../../../src/config/versions.js";
-import { type Effects, none, type WorldMessage } from "../../../src/kernel/effect.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import { type NodeId, subjects } from "../../../src/names/subjects.js";
-import type { WarmingRequest } from "../../../src/protocol/warming.js";
+import type { WarmingRequest } from "../../../src/api/protocol/warming.js";
+import { supports } from "../../../src/base/config/versions.js";
+import { type Effects, none, type WorldMessage } from "../../../src/base/kernel/effect.js";
+import { type NodeId, subjects } from "../../../src/base/names/subjects.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
 import type { LeaderState } from "../state.js";
 
 const warmingMs = 3000;

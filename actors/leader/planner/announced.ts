@@ -1,13 +1,19 @@
 // Describes an announced event and what the cluster does about it. All views print this description, and it rests on
 // the same preview as the reply to the announcement.
 
-import type { Policy } from "../../../src/config/policy.js";
-import { everyGroup, isMultiplier, type Profile, type ProfileWindow, rateOf } from "../../../src/forecast/profile.js";
-import { isTenantGroup, tenantName } from "../../../src/load/tenant-group.js";
-import type { Preview } from "../../../src/plan/preview.js";
-import type { AnnouncedEvent } from "../../../src/protocol/plan-report.js";
-import { formatDuration } from "../../../src/text/duration.js";
-import { formatMoment } from "../../../src/text/moment.js";
+import type { AnnouncedEvent } from "../../../src/api/protocol/plan-report.js";
+import type { Policy } from "../../../src/base/config/policy.js";
+import { formatDuration } from "../../../src/base/text/duration.js";
+import { formatMoment } from "../../../src/base/text/moment.js";
+import type { Preview } from "../../../src/control/plan/preview.js";
+import {
+  everyGroup,
+  isMultiplier,
+  type Profile,
+  type ProfileWindow,
+  rateOf,
+} from "../../../src/prediction/forecast/profile.js";
+import { isTenantGroup, tenantName } from "../../../src/prediction/load/tenant-group.js";
 
 export interface Announcement {
   readonly profile: Profile;

@@ -1,9 +1,9 @@
 // Prices moves by how long recent ones took from start to end, including verification and the handover.
 // Large fragments give the copy rate, and small ones the minimum duration. With too few moves, the policy applies.
 
-import type { Policy } from "../../../src/config/policy.js";
-import type { PastMove } from "../../../src/ledger/move.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
+import type { Policy } from "../../../src/base/config/policy.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
+import type { PastMove } from "../../../src/control/ledger/move.js";
 
 const minSamples = 3;
 const maxSamples = 15;

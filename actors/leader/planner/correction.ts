@@ -4,8 +4,8 @@
 // - A forecast without any spread is not corrected.
 // - The correction decays with distance.
 
-import { valueAt } from "../../../src/forecast/paths.js";
-import { quantileCount } from "../../../src/forecast/quantiles.js";
+import { valueAt } from "../../../src/prediction/forecast/paths.js";
+import { quantileCount } from "../../../src/prediction/forecast/quantiles.js";
 
 /** The corrected value is `factor * forecast + more`. */
 export interface Correction {

@@ -1,7 +1,7 @@
 // Detects changes of the nodes' CPU limits. Limits often change on all nodes at once, but each node reports its own
 // with its next load sample. Until then the first node to report looks much smaller or larger than the others.
 
-import type { NodeId } from "../../../src/names/subjects.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
 import type { Sessions } from "../sessions.js";
 
 export class CpuLimitWatch {

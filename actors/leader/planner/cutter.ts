@@ -5,18 +5,18 @@
 // - Each split is an ordinary one. If the leader changes, the next round plans for the pieces that exist by then.
 // - Without a survey, the fragment is split once, at the key that its primary chooses.
 
-import type { Policy } from "../../../src/config/policy.js";
-import { coalesce, contains } from "../../../src/fragment/range.js";
-import { type Bytes, compareBytes } from "../../../src/kernel/bytes.js";
-import { isReshaping } from "../../../src/ledger/fold.js";
-import { fragmentAt } from "../../../src/ledger/lookup.js";
-import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import { type Piece, piecesOf } from "../../../src/load/key-shares.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
-import { maxSurveyRanges, type Survey } from "../../../src/protocol/survey.js";
-import { partitionSplitRemedy, splitKeyBefore } from "../../../src/table/split-key.js";
-import type { PositionRange, TableDef } from "../../../src/table/table.js";
-import { afterWholeValues } from "../../../src/table/tuple.js";
+import { maxSurveyRanges, type Survey } from "../../../src/api/protocol/survey.js";
+import type { Policy } from "../../../src/base/config/policy.js";
+import { type Bytes, compareBytes } from "../../../src/base/kernel/bytes.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
+import { isReshaping } from "../../../src/control/ledger/fold.js";
+import { fragmentAt } from "../../../src/control/ledger/lookup.js";
+import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
+import { coalesce, contains } from "../../../src/data/fragment/range.js";
+import { partitionSplitRemedy, splitKeyBefore } from "../../../src/data/table/split-key.js";
+import type { PositionRange, TableDef } from "../../../src/data/table/table.js";
+import { afterWholeValues } from "../../../src/data/table/tuple.js";
+import { type Piece, piecesOf } from "../../../src/prediction/load/key-shares.js";
 import type { PendingSurvey, Surveys } from "./surveys.js";
 
 export interface CutOrder {

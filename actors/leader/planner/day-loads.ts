@@ -1,10 +1,10 @@
 // Combines the series' forecasts for the next day into fragment loads for the planner.
 // - A series without such a forecast keeps its recent load. If those have most of the load, the day is not planned (I12).
 
-import { dayAheadAt, dayAheadSteps } from "../../../src/forecast/day-ahead.js";
-import { horizonNames } from "../../../src/forecast/horizons.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
-import type { DayLoads, Loads } from "../../../src/plan/loads.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
+import type { DayLoads, Loads } from "../../../src/control/plan/loads.js";
+import { dayAheadAt, dayAheadSteps } from "../../../src/prediction/forecast/day-ahead.js";
+import { horizonNames } from "../../../src/prediction/forecast/horizons.js";
 import type { ForecastCache } from "../../forecaster/forecast-cache.js";
 import type { Workload } from "./workload.js";
 

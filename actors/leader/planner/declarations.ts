@@ -2,6 +2,15 @@
 // - A tenant's load falls on the fragments that hold its rows: by rows, and by measured requests where those differ.
 // - A factor multiplies the load from before the window, so it holds even while the announced load has yet to arrive.
 
+import type { Bytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
+import { sharesOfKeys } from "../../../src/control/ledger/key-shares.js";
+import { tableNamed } from "../../../src/control/ledger/lookup.js";
+import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
+import { contains, covers, overlapsAny, sameRange } from "../../../src/data/fragment/range.js";
+import type { PositionRange } from "../../../src/data/table/table.js";
 import {
   everyGroup,
   isMultiplier,
@@ -11,20 +20,11 @@ import {
   rateOf,
   tenantOfProfile,
   windowsOf,
-} from "../../../src/forecast/profile.js";
-import { contains, covers, overlapsAny, sameRange } from "../../../src/fragment/range.js";
-import type { Bytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Hash } from "../../../src/kernel/hash.js";
-import { sharesOfKeys } from "../../../src/ledger/key-shares.js";
-import { tableNamed } from "../../../src/ledger/lookup.js";
-import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import { blendedShares, type Observed } from "../../../src/load/key-shares.js";
-import { isWrite, loadKinds } from "../../../src/load/kinds.js";
-import { isTenantGroup } from "../../../src/load/tenant-group.js";
-import { typicalWork } from "../../../src/load/work.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
-import type { PositionRange } from "../../../src/table/table.js";
+} from "../../../src/prediction/forecast/profile.js";
+import { blendedShares, type Observed } from "../../../src/prediction/load/key-shares.js";
+import { isWrite, loadKinds } from "../../../src/prediction/load/kinds.js";
+import { isTenantGroup } from "../../../src/prediction/load/tenant-group.js";
+import { typicalWork } from "../../../src/prediction/load/work.js";
 import type { Sessions } from "../sessions.js";
 import type { Demands, GroupDemand, KnownDemand } from "./demands.js";
 import { type PendingSurvey, rangesOfGroup, type Surveys } from "./surveys.js";

@@ -1,11 +1,11 @@
 // Tracks the demand that primaries report for their fragments. A primary needs a full sample interval to measure it,
 // so the last report bridges a handover, and is divided or added up after a split or merge.
 
-import { compareBytes, emptyBytes } from "../../../src/kernel/bytes.js";
-import type { PastReshape } from "../../../src/ledger/reshape.js";
-import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import { type Demand, type MeanPrice, updatePrice } from "../../../src/load/demand.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
+import { compareBytes, emptyBytes } from "../../../src/base/kernel/bytes.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
+import type { PastReshape } from "../../../src/control/ledger/reshape.js";
+import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
+import { type Demand, type MeanPrice, updatePrice } from "../../../src/prediction/load/demand.js";
 import type { Sessions } from "../sessions.js";
 
 export interface GroupDemand {

@@ -1,11 +1,11 @@
 // Evaluates each planned move once, after its deadline, by estimating from observed load what the source node would
 // carry without it.
 
-import type { Context } from "../../../src/kernel/context.js";
-import type { PastMove } from "../../../src/ledger/move.js";
-import type { LoadModel } from "../../../src/plan/load-model.js";
-import { loadText } from "../../../src/plan/number-text.js";
-import { present } from "../../../src/plan/periods.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { PastMove } from "../../../src/control/ledger/move.js";
+import type { LoadModel } from "../../../src/control/plan/load-model.js";
+import { loadText } from "../../../src/control/plan/number-text.js";
+import { present } from "../../../src/control/plan/periods.js";
 import type { Draft } from "../draft.js";
 import type { LeaderState, Round } from "../state.js";
 

@@ -1,17 +1,17 @@
 // Turns a plan's actions into ledger events: moves, splits, merges and replica counts.
 // Actions that the view no longer allows are skipped and left to the next round.
 
-import { limits } from "../../../src/config/limits.js";
-import { medianIndex } from "../../../src/forecast/quantiles.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { isReshaping, replicaOn } from "../../../src/ledger/fold.js";
-import type { Move } from "../../../src/ledger/move.js";
-import { requesters } from "../../../src/ledger/reshape.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import type { NodeId } from "../../../src/names/subjects.js";
-import { wantedReplicas } from "../../../src/placement/repair.js";
-import type { Action } from "../../../src/plan/action.js";
-import { present } from "../../../src/plan/periods.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import { isReshaping, replicaOn } from "../../../src/control/ledger/fold.js";
+import type { Move } from "../../../src/control/ledger/move.js";
+import { requesters } from "../../../src/control/ledger/reshape.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
+import { wantedReplicas } from "../../../src/control/placement/repair.js";
+import type { Action } from "../../../src/control/plan/action.js";
+import { present } from "../../../src/control/plan/periods.js";
+import { medianIndex } from "../../../src/prediction/forecast/quantiles.js";
 import { DiskRoom } from "../disk-room.js";
 import type { Draft } from "../draft.js";
 import { startOf } from "../moves/commands.js";

@@ -1,16 +1,16 @@
 // Assembles the planner's input from the view, the heartbeats, the forecasts and the declared load.
 
-import type { Policy } from "../../../src/config/policy.js";
-import { horizonsOf } from "../../../src/forecast/horizons.js";
-import { clusterHealth } from "../../../src/health/cluster.js";
-import { isReshaping } from "../../../src/ledger/fold.js";
-import type { Move } from "../../../src/ledger/move.js";
-import { defaultFragmentBytes, requesters } from "../../../src/ledger/reshape.js";
-import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import { isHotTail } from "../../../src/load/key-trend.js";
-import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
-import type { PendingMove, PlanFragment, PlanInput, PlanNode, Scenario } from "../../../src/plan/input.js";
-import { splitsPartitions } from "../../../src/table/split-key.js";
+import type { Policy } from "../../../src/base/config/policy.js";
+import type { FragmentId, NodeId } from "../../../src/base/names/subjects.js";
+import { clusterHealth } from "../../../src/control/health/cluster.js";
+import { isReshaping } from "../../../src/control/ledger/fold.js";
+import type { Move } from "../../../src/control/ledger/move.js";
+import { defaultFragmentBytes, requesters } from "../../../src/control/ledger/reshape.js";
+import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
+import type { PendingMove, PlanFragment, PlanInput, PlanNode, Scenario } from "../../../src/control/plan/input.js";
+import { splitsPartitions } from "../../../src/data/table/split-key.js";
+import { horizonsOf } from "../../../src/prediction/forecast/horizons.js";
+import { isHotTail } from "../../../src/prediction/load/key-trend.js";
 import { isFull } from "../capacity.js";
 import { DiskRoom, rowBytesOf } from "../disk-room.js";
 import { splitRestriction } from "../indexes.js";

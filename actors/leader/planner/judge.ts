@@ -1,15 +1,15 @@
 // Judges the steps that even out counts by the planner's objective, with the loads of its last round.
-// Invariant: such a step never undoes one that the planner took for load (`src/plan/objective.ts`).
+// Invariant: such a step never undoes one that the planner took for load (`src/control/plan/objective.ts`).
 
-import type { Context } from "../../../src/kernel/context.js";
-import { requesters } from "../../../src/ledger/reshape.js";
-import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import type { NodeId } from "../../../src/names/subjects.js";
-import { nodesAfterMove } from "../../../src/placement/layout.js";
-import type { Action } from "../../../src/plan/action.js";
-import { LoadModel } from "../../../src/plan/load-model.js";
-import { countGain, Objective } from "../../../src/plan/objective.js";
-import { peakKeptMs } from "../../../src/plan/peaks.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import { requesters } from "../../../src/control/ledger/reshape.js";
+import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
+import { nodesAfterMove } from "../../../src/control/placement/layout.js";
+import type { Action } from "../../../src/control/plan/action.js";
+import { LoadModel } from "../../../src/control/plan/load-model.js";
+import { countGain, Objective } from "../../../src/control/plan/objective.js";
+import { peakKeptMs } from "../../../src/control/plan/peaks.js";
 import { effectivePolicy } from "../policy-trial.js";
 import type { LeaderState, Round } from "../state.js";
 import { moveTuning } from "../tuning.js";

@@ -6,15 +6,15 @@
 // - Declared load is added exactly once, whether or not its series is trusted. The forecaster's estimate of it is not used.
 // - Means and tails are computed from quantiles. Sample paths are drawn only on demand.
 
-import type { Policy } from "../../../src/config/policy.js";
-import { horizonNames, horizonSteps } from "../../../src/forecast/horizons.js";
-import { valueAt } from "../../../src/forecast/paths.js";
-import { highIndex, quantileCount } from "../../../src/forecast/quantiles.js";
-import { pathCount } from "../../../src/forecast/ranks.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
-import type { Grid, Loads } from "../../../src/plan/loads.js";
-import { beginOf } from "../../../src/plan/price.js";
-import type { RecordNews, SeriesNews } from "../../../src/protocol/forecast.js";
+import type { RecordNews, SeriesNews } from "../../../src/api/protocol/forecast.js";
+import type { Policy } from "../../../src/base/config/policy.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
+import type { Grid, Loads } from "../../../src/control/plan/loads.js";
+import { beginOf } from "../../../src/control/plan/price.js";
+import { horizonNames, horizonSteps } from "../../../src/prediction/forecast/horizons.js";
+import { valueAt } from "../../../src/prediction/forecast/paths.js";
+import { highIndex, quantileCount } from "../../../src/prediction/forecast/quantiles.js";
+import { pathCount } from "../../../src/prediction/forecast/ranks.js";
 import { type CachedForecast, type ForecastCache, pathsOf } from "../../forecaster/forecast-cache.js";
 import { type Correction, corrected, noCorrection } from "./correction.js";
 import { type Declaration, declaredOn, isDuring } from "./declarations.js";

@@ -1,8 +1,8 @@
 // Caches what `outlook.ts` derives from the planner's rounds. It affects replies only, never a decision.
 
-import type { Profile, ProfileWindow } from "../../../src/forecast/profile.js";
-import type { Preview } from "../../../src/plan/preview.js";
-import type { PlannedLoads } from "../../../src/protocol/plan-report.js";
+import type { PlannedLoads } from "../../../src/api/protocol/plan-report.js";
+import type { Preview } from "../../../src/control/plan/preview.js";
+import type { Profile, ProfileWindow } from "../../../src/prediction/forecast/profile.js";
 
 export interface FragmentLoads {
   readonly id: number;

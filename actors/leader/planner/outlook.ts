@@ -3,14 +3,14 @@
 // - Nothing is computed until someone asks, and then once per planning round.
 // - A preview costs as much as a round, so a large cluster refreshes one per round.
 
-import { limits } from "../../../src/config/limits.js";
-import { type Profile, type ProfileWindow, windowsOf } from "../../../src/forecast/profile.js";
-import type { ExpectedOverload } from "../../../src/health/report.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { present, usesForecasts } from "../../../src/plan/periods.js";
-import type { Preview } from "../../../src/plan/preview.js";
-import type { AnnouncedEvent, PlannedLoads } from "../../../src/protocol/plan-report.js";
-import { timeOfDay } from "../../../src/text/moment.js";
+import type { AnnouncedEvent, PlannedLoads } from "../../../src/api/protocol/plan-report.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { timeOfDay } from "../../../src/base/text/moment.js";
+import type { ExpectedOverload } from "../../../src/control/health/report.js";
+import { present, usesForecasts } from "../../../src/control/plan/periods.js";
+import type { Preview } from "../../../src/control/plan/preview.js";
+import { type Profile, type ProfileWindow, windowsOf } from "../../../src/prediction/forecast/profile.js";
 import { adviceOf, policyOf } from "../planner.js";
 import { effectivePolicy } from "../policy-trial.js";
 import { declaredProfiles } from "../profiles.js";

@@ -1,11 +1,11 @@
 // Adds the tenant behind a peak to the reasons of a plan's actions. A move keeps its reason for `foreshard explain`.
 
-import { horizonSteps } from "../../../src/forecast/horizons.js";
-import { type Course, courseOf, peakTenantOf, peakTenantText } from "../../../src/forecast/peak-tenant.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
-import { type Action, shorten } from "../../../src/plan/action.js";
-import type { Plan } from "../../../src/plan/plan.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { type Action, shorten } from "../../../src/control/plan/action.js";
+import type { Plan } from "../../../src/control/plan/plan.js";
+import { horizonSteps } from "../../../src/prediction/forecast/horizons.js";
+import { type Course, courseOf, peakTenantOf, peakTenantText } from "../../../src/prediction/forecast/peak-tenant.js";
 import type { LeaderState } from "../state.js";
 
 export function withPeakTenants(state: LeaderState, view: ClusterView, plan: Plan): Plan {

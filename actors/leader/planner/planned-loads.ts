@@ -1,9 +1,9 @@
 // Summarises the loads of a planning round for the plan report.
 // - The listed fragments and the rest add up to the total, however many fragments there are.
 
-import { beginOf } from "../../../src/plan/price.js";
-import type { PlannedLoads, StepLoads } from "../../../src/protocol/plan-report.js";
-import { linesThatFit } from "../../../src/protocol/reply-page.js";
+import type { PlannedLoads, StepLoads } from "../../../src/api/protocol/plan-report.js";
+import { linesThatFit } from "../../../src/api/protocol/reply-page.js";
+import { beginOf } from "../../../src/control/plan/price.js";
 import type { Round } from "../state.js";
 import { isDuring } from "./declarations.js";
 import type { FragmentLoads } from "./outlook-memory.js";

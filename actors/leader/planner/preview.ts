@@ -1,12 +1,12 @@
 // Plans for a profile's next window, which may be weeks ahead, without acting on the plan.
 // Invariant: the same planner and inputs are used as in a round, so a window within its reach gets the same plan.
 
-import { isMultiplier, type Profile, windowsOf } from "../../../src/forecast/profile.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Action } from "../../../src/plan/action.js";
-import { LoadModel } from "../../../src/plan/load-model.js";
-import { planOn } from "../../../src/plan/plan.js";
-import type { Preview } from "../../../src/plan/preview.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Action } from "../../../src/control/plan/action.js";
+import { LoadModel } from "../../../src/control/plan/load-model.js";
+import { planOn } from "../../../src/control/plan/plan.js";
+import type { Preview } from "../../../src/control/plan/preview.js";
+import { isMultiplier, type Profile, windowsOf } from "../../../src/prediction/forecast/profile.js";
 import { capacityReports } from "../capacity.js";
 import { notReady, roundPolicy } from "../planner.js";
 import { declaredProfiles } from "../profiles.js";

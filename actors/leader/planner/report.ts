@@ -1,10 +1,10 @@
 // Builds the plan report: policy, expected loads and events, accepted and rejected actions, risks, and advice.
 // - Its lists are cut to a size, so that the reports of all control partitions fit into one reply.
 
-import type { Context } from "../../../src/kernel/context.js";
-import { moveNumber } from "../../../src/ledger/move.js";
-import type { Done } from "../../../src/protocol/admin.js";
-import { linesThatFit } from "../../../src/protocol/reply-page.js";
+import type { Done } from "../../../src/api/protocol/admin.js";
+import { linesThatFit } from "../../../src/api/protocol/reply-page.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { moveNumber } from "../../../src/control/ledger/move.js";
 import { adviceOf, policyOf } from "../planner.js";
 import { choiceReport } from "../policy-trial.js";
 import { scalingReport } from "../scaling.js";

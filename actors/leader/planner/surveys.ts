@@ -1,17 +1,17 @@
 // Asks primaries where the load and the rows of their fragments lie (`node/surveyor.ts`).
 // Invariant: every survey ends, with an answer or without one, so nothing waits for it indefinitely.
 
-import { supports, type Versioned } from "../../../src/config/versions.js";
-import { within } from "../../../src/fragment/range.js";
-import type { AskOutcome, Effect, Effects, Ticket } from "../../../src/kernel/effect.js";
-import type { Hash } from "../../../src/kernel/hash.js";
-import type { Tickets } from "../../../src/kernel/tickets.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import { tenantOfGroup } from "../../../src/load/tenant-group.js";
-import { subjects } from "../../../src/names/subjects.js";
-import { decodeSurvey, maxSurveyRanges, type Survey, type SurveyRequest } from "../../../src/protocol/survey.js";
-import type { PositionRange, TableDef } from "../../../src/table/table.js";
-import { tenantRanges } from "../../../src/table/tenant-range.js";
+import { decodeSurvey, maxSurveyRanges, type Survey, type SurveyRequest } from "../../../src/api/protocol/survey.js";
+import { supports, type Versioned } from "../../../src/base/config/versions.js";
+import type { AskOutcome, Effect, Effects, Ticket } from "../../../src/base/kernel/effect.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import type { Tickets } from "../../../src/base/kernel/tickets.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
+import { within } from "../../../src/data/fragment/range.js";
+import type { PositionRange, TableDef } from "../../../src/data/table/table.js";
+import { tenantRanges } from "../../../src/data/table/tenant-range.js";
+import { tenantOfGroup } from "../../../src/prediction/load/tenant-group.js";
 import type { Sessions } from "../sessions.js";
 
 export interface PendingSurvey {

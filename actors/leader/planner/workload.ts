@@ -2,11 +2,11 @@
 // average query, including that of followers. Node loads then add up to the cluster's queries per second, and plans can
 // be read in that unit. With capacities that are configured in queries per second, every query weighs the same.
 
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { isShedding, type NodeCapacity } from "../../../src/load/capacity-report.js";
-import { diskTuning } from "../../../src/load/disk.js";
-import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
-import { pooledCapacities } from "../../../src/plan/capacities.js";
+import type { FragmentId, NodeId } from "../../../src/base/names/subjects.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { pooledCapacities } from "../../../src/control/plan/capacities.js";
+import { isShedding, type NodeCapacity } from "../../../src/prediction/load/capacity-report.js";
+import { diskTuning } from "../../../src/prediction/load/disk.js";
 import type { Demands } from "./demands.js";
 
 export interface Workload {

@@ -1,10 +1,10 @@
 // Decides whether a ledger can be rebuilt from a node's copy of the view, and what may be lost.
 
-import { includes, marksOf, standingOf } from "../../../src/ledger/standing.js";
-import type { ClusterView, NodeView } from "../../../src/ledger/view.js";
-import type { NodeId } from "../../../src/names/subjects.js";
-import type { DiskReport, Heartbeat } from "../../../src/protocol/control.js";
-import type { RecoveryNode, RecoveryStatus } from "../../../src/protocol/recovery-status.js";
+import type { DiskReport, Heartbeat } from "../../../src/api/protocol/control.js";
+import type { RecoveryNode, RecoveryStatus } from "../../../src/api/protocol/recovery-status.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import { includes, marksOf, standingOf } from "../../../src/control/ledger/standing.js";
+import type { ClusterView, NodeView } from "../../../src/control/ledger/view.js";
 
 /** What a running node has said about itself. */
 export interface NodeReport

@@ -1,16 +1,16 @@
 // Builds the view with which a ledger continues after it has lost records.
 // Its sequence, term, epochs, next ids and first LSNs exceed all that the lost records or the replaced ledger can have used.
 
-import type { Hash } from "../../../src/kernel/hash.js";
-import { invariant } from "../../../src/kernel/invariant.js";
-import { recordsSince, skippedEpochs } from "../../../src/kernel/lost-versions.js";
-import { afterLostTables } from "../../../src/ledger/first-lsn.js";
-import { applyEvent } from "../../../src/ledger/fold.js";
-import { beginHistory } from "../../../src/ledger/history.js";
-import { addIncident, type Incident } from "../../../src/ledger/incidents.js";
-import { copyView, viewDigest } from "../../../src/ledger/snapshot.js";
-import { ledgerLost, standingOf } from "../../../src/ledger/standing.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import { invariant } from "../../../src/base/kernel/invariant.js";
+import { recordsSince, skippedEpochs } from "../../../src/base/kernel/lost-versions.js";
+import { afterLostTables } from "../../../src/control/ledger/first-lsn.js";
+import { applyEvent } from "../../../src/control/ledger/fold.js";
+import { beginHistory } from "../../../src/control/ledger/history.js";
+import { addIncident, type Incident } from "../../../src/control/ledger/incidents.js";
+import { copyView, viewDigest } from "../../../src/control/ledger/snapshot.js";
+import { ledgerLost, standingOf } from "../../../src/control/ledger/standing.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
 import { type NodeReport, nodeLines } from "./assessment.js";
 
 /** Numbers to skip if some of the lost records are unknown, and if all are known. */

@@ -1,8 +1,8 @@
 // Collects the parts of one node's stored view from its heartbeats.
 
-import type { Bytes } from "../../../src/kernel/bytes.js";
-import { decodeSnapshotPart, joinSnapshot, type SnapshotPart } from "../../../src/ledger/snapshot.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
+import type { Bytes } from "../../../src/base/kernel/bytes.js";
+import { decodeSnapshotPart, joinSnapshot, type SnapshotPart } from "../../../src/control/ledger/snapshot.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
 import type { NodeReport } from "./assessment.js";
 
 export class ViewDownload {

@@ -2,10 +2,10 @@
 // Invariant: the node is recorded as drained before it is reported as released, and the record outlasts the last such
 // report by `stopMs`. If the node joins meanwhile, it receives no replicas.
 
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import type { ClusterView, NodeView } from "../../../src/ledger/view.js";
-import type { NodeId } from "../../../src/names/subjects.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import type { ClusterView, NodeView } from "../../../src/control/ledger/view.js";
 import { policyOf } from "../planner.js";
 
 /** The requester recorded for automatic drains. */

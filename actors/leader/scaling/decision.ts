@@ -4,21 +4,21 @@
 // - Scale-in assumes the low end of the capacity estimate, and does not follow closely on saturation.
 // - The reactive policy scales like the Kubernetes autoscaler. The static and shadow policies keep the count.
 
-import type { ScalingPolicy } from "../../../src/config/policy.js";
-import { horizonSteps } from "../../../src/forecast/horizons.js";
-import { clusterHealth } from "../../../src/health/cluster.js";
-import type { HealthVerdict } from "../../../src/health/report.js";
-import { isTroubled } from "../../../src/health/verdict.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { isShedding } from "../../../src/load/capacity-report.js";
-import { wantedReplicas } from "../../../src/placement/repair.js";
-import { capacityUncertainty } from "../../../src/plan/capacities.js";
-import { nodesFor, withinBounds } from "../../../src/scaling/conditions.js";
-import { activeNodes } from "../../../src/scaling/nodes.js";
-import type { ScalingOrder } from "../../../src/scaling/order.js";
-import { evaluationsPerSlot, reactiveTarget, startsPerSlot } from "../../../src/scaling/settings.js";
-import { defaultTargetOptions, targetNodes } from "../../../src/scaling/target.js";
+import type { ScalingPolicy } from "../../../src/base/config/policy.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { clusterHealth } from "../../../src/control/health/cluster.js";
+import type { HealthVerdict } from "../../../src/control/health/report.js";
+import { isTroubled } from "../../../src/control/health/verdict.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { wantedReplicas } from "../../../src/control/placement/repair.js";
+import { capacityUncertainty } from "../../../src/control/plan/capacities.js";
+import { horizonSteps } from "../../../src/prediction/forecast/horizons.js";
+import { isShedding } from "../../../src/prediction/load/capacity-report.js";
+import { nodesFor, withinBounds } from "../../../src/prediction/scaling/conditions.js";
+import { activeNodes } from "../../../src/prediction/scaling/nodes.js";
+import type { ScalingOrder } from "../../../src/prediction/scaling/order.js";
+import { evaluationsPerSlot, reactiveTarget, startsPerSlot } from "../../../src/prediction/scaling/settings.js";
+import { defaultTargetOptions, targetNodes } from "../../../src/prediction/scaling/target.js";
 import { capacityReports } from "../capacity.js";
 import type { LeaderState } from "../state.js";
 import { storageFloor } from "../storage.js";

@@ -1,9 +1,9 @@
 // Estimates the time to fill or drain a node, from recent joins and drains, or else from other moves or the policy's prices.
 
-import type { Policy } from "../../../src/config/policy.js";
-import type { PastMove } from "../../../src/ledger/move.js";
-import type { NodeId } from "../../../src/names/subjects.js";
-import { priceOf } from "../../../src/plan/price.js";
+import type { Policy } from "../../../src/base/config/policy.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import type { PastMove } from "../../../src/control/ledger/move.js";
+import { priceOf } from "../../../src/control/plan/price.js";
 import { moveTuning } from "../tuning.js";
 
 export interface FillTime {

@@ -1,10 +1,10 @@
 // The cluster's total demand and the usable capacity of one node, for autoscaling. Both are in work per second if every
 // node measures its capacity, and otherwise in queries per second.
 
-import { limits } from "../../../src/config/limits.js";
-import type { NodeCapacity } from "../../../src/load/capacity-report.js";
-import { updatePrice } from "../../../src/load/demand.js";
-import { present } from "../../../src/plan/periods.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { present } from "../../../src/control/plan/periods.js";
+import type { NodeCapacity } from "../../../src/prediction/load/capacity-report.js";
+import { updatePrice } from "../../../src/prediction/load/demand.js";
 import type { LeaderState } from "../state.js";
 import type { ScalingMemory } from "./memory.js";
 

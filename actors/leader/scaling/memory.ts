@@ -1,12 +1,12 @@
 // What the leader remembers for autoscaling besides the ledger.
 
-import type { MeanPrice } from "../../../src/load/demand.js";
-import type { TotalNews } from "../../../src/protocol/forecast.js";
-import type { ScalingConditions } from "../../../src/scaling/conditions.js";
-import type { HistoryFeed } from "../../../src/scaling/history-feed.js";
-import type { SizingReport } from "../../../src/scaling/sizing-report.js";
-import type { NextResize } from "../../../src/scaling/status-text.js";
-import type { Recommendation } from "../../../src/scaling/target.js";
+import type { TotalNews } from "../../../src/api/protocol/forecast.js";
+import type { MeanPrice } from "../../../src/prediction/load/demand.js";
+import type { ScalingConditions } from "../../../src/prediction/scaling/conditions.js";
+import type { HistoryFeed } from "../../../src/prediction/scaling/history-feed.js";
+import type { SizingReport } from "../../../src/prediction/scaling/sizing-report.js";
+import type { NextResize } from "../../../src/prediction/scaling/status-text.js";
+import type { Recommendation } from "../../../src/prediction/scaling/target.js";
 
 export interface ScalingAnswer {
   readonly wanted: number;

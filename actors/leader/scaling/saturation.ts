@@ -3,8 +3,8 @@
 // - Saturation proves that capacity is short, whatever the estimate says. But the nodes added last get time to take
 //   over load before that justifies another one, and if the demand seems to fit, the saturation must have lasted.
 
-import type { HealthVerdict } from "../../../src/health/report.js";
-import { safeNodes } from "../../../src/scaling/safety.js";
+import type { HealthVerdict } from "../../../src/control/health/report.js";
+import { safeNodes } from "../../../src/prediction/scaling/safety.js";
 
 export interface SaturationFacts {
   readonly verdict: HealthVerdict;

@@ -1,18 +1,18 @@
 // Runs the scaling controller with the cluster's load history, capacity, storage and measured resize times. It runs
 // under every policy, so that its plan can be shown before anyone relies on it.
 
-import { defaultPolicy, type Policy, type ScalingPolicy } from "../../../src/config/policy.js";
-import { supports } from "../../../src/config/versions.js";
-import { daySlots } from "../../../src/forecast/horizons.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import type { NodeCapacity } from "../../../src/load/capacity-report.js";
-import { endOf, HistoryFeed } from "../../../src/scaling/history-feed.js";
-import { activeNodes, type ScaledNode } from "../../../src/scaling/nodes.js";
-import type { ScalingOrder } from "../../../src/scaling/order.js";
-import { defaultOverloadBudget, evaluationsPerSlot } from "../../../src/scaling/settings.js";
-import { scheduleOf, sizingReport } from "../../../src/scaling/sizing-report.js";
-import { formatDuration } from "../../../src/text/duration.js";
+import { defaultPolicy, type Policy, type ScalingPolicy } from "../../../src/base/config/policy.js";
+import { supports } from "../../../src/base/config/versions.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { formatDuration } from "../../../src/base/text/duration.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { daySlots } from "../../../src/prediction/forecast/horizons.js";
+import type { NodeCapacity } from "../../../src/prediction/load/capacity-report.js";
+import { endOf, HistoryFeed } from "../../../src/prediction/scaling/history-feed.js";
+import { activeNodes, type ScaledNode } from "../../../src/prediction/scaling/nodes.js";
+import type { ScalingOrder } from "../../../src/prediction/scaling/order.js";
+import { defaultOverloadBudget, evaluationsPerSlot } from "../../../src/prediction/scaling/settings.js";
+import { scheduleOf, sizingReport } from "../../../src/prediction/scaling/sizing-report.js";
 import { copyShareAt } from "../moves/pace.js";
 import type { LeaderState } from "../state.js";
 import type { StorageFloor } from "../storage.js";

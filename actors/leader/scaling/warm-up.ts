@@ -1,8 +1,8 @@
 // Finds nodes that are still compiling their code. Under a small CPU quota that takes a minute or more, during which a
 // node has a fraction of its capacity. Scaling must not take that for the capacity of every node.
 
-import type { NodeCapacity } from "../../../src/load/capacity-report.js";
-import type { NodeId } from "../../../src/names/subjects.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import type { NodeCapacity } from "../../../src/prediction/load/capacity-report.js";
 import type { LeaderState } from "../state.js";
 
 /** The CPU time after which a loaded node has compiled most of its code. */

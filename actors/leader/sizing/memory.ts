@@ -1,7 +1,7 @@
 // Soft state of the rules for fragment sizes. A new leader only waits and measures again.
 
-import type { Bytes } from "../../../src/kernel/bytes.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
+import type { Bytes } from "../../../src/base/kernel/bytes.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
 
 export interface FragmentMemory {
   /** The fragment's upper bound. The entry is discarded when that changes. */

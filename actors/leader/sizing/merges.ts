@@ -3,9 +3,9 @@
 // - The empty range ahead of a growing key stays.
 // - One replica moves at a time, and only while nothing else moves.
 
-import { splitThresholds } from "../../../src/config/policy.js";
-import { requesters } from "../../../src/ledger/reshape.js";
-import { peakKeptMs } from "../../../src/plan/peaks.js";
+import { splitThresholds } from "../../../src/base/config/policy.js";
+import { requesters } from "../../../src/control/ledger/reshape.js";
+import { peakKeptMs } from "../../../src/control/plan/peaks.js";
 import { mergeFragments } from "../reshape.js";
 import { moveTuning, sizingTuning } from "../tuning.js";
 import { attempt, attemptMove, awaitsWrites, isBusy, mayMove, nodesOf, type Sized, type SizingRound } from "./round.js";

@@ -2,13 +2,13 @@
 // The key is extrapolated over the fragment's bytes, so a counter needs no steady rate. If the split key proves too
 // far, the fragment is split again.
 
-import { compareBytes } from "../../../src/kernel/bytes.js";
-import { requesters } from "../../../src/ledger/reshape.js";
-import type { NodeId } from "../../../src/names/subjects.js";
-import { countOn, countsOf, type NodeCount } from "../../../src/placement/load.js";
-import { extrapolateKey } from "../../../src/table/extrapolate.js";
-import { keyOfPosition, positionOfBound } from "../../../src/table/key.js";
-import type { KeyValue } from "../../../src/table/table.js";
+import { compareBytes } from "../../../src/base/kernel/bytes.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import { requesters } from "../../../src/control/ledger/reshape.js";
+import { countOn, countsOf, type NodeCount } from "../../../src/control/placement/load.js";
+import { extrapolateKey } from "../../../src/data/table/extrapolate.js";
+import { keyOfPosition, positionOfBound } from "../../../src/data/table/key.js";
+import type { KeyValue } from "../../../src/data/table/table.js";
 import { splitFragment } from "../reshape.js";
 import { sizingTuning } from "../tuning.js";
 import { attempt, attemptMove, awaitsWrites, isBusy, mayMove, nodesOf, type Sized, type SizingRound } from "./round.js";

@@ -1,15 +1,15 @@
 // The inputs that the rules for fragment sizes share, and the way in which they act.
 
-import type { Policy } from "../../../src/config/policy.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Result } from "../../../src/kernel/fault.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import { isReshaping, replicaOn } from "../../../src/ledger/fold.js";
-import { requesters } from "../../../src/ledger/reshape.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import type { NodeId } from "../../../src/names/subjects.js";
-import type { ReplicaStatus } from "../../../src/protocol/control.js";
-import type { TableDef } from "../../../src/table/table.js";
+import type { ReplicaStatus } from "../../../src/api/protocol/control.js";
+import type { Policy } from "../../../src/base/config/policy.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Result } from "../../../src/base/kernel/fault.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { isReshaping, replicaOn } from "../../../src/control/ledger/fold.js";
+import { requesters } from "../../../src/control/ledger/reshape.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
+import type { TableDef } from "../../../src/data/table/table.js";
 import { DiskRoom } from "../disk-room.js";
 import type { Draft } from "../draft.js";
 import { onMoveCommand } from "../moves/commands.js";

@@ -1,13 +1,13 @@
 // Lists what keeps the cluster version from being raised. Every machine runs a node, so a machine that is stopped or
 // unreachable shows as a node that is down. All other processes are found as readers of the ledger stream.
 
-import { protocolVersion, releaseOf } from "../../../src/config/versions.js";
-import type { VersionSurvey } from "../../../src/kernel/effect.js";
-import { unreadableSettings } from "../../../src/ledger/conversion.js";
-import { versionOf } from "../../../src/ledger/node-versions.js";
-import type { VersionRecord } from "../../../src/ledger/version-record.js";
-import type { ClusterView, NodeView } from "../../../src/ledger/view.js";
-import type { VersionStatus } from "../../../src/protocol/admin.js";
+import type { VersionStatus } from "../../../src/api/protocol/admin.js";
+import { protocolVersion, releaseOf } from "../../../src/base/config/versions.js";
+import type { VersionSurvey } from "../../../src/base/kernel/effect.js";
+import { unreadableSettings } from "../../../src/control/ledger/conversion.js";
+import { versionOf } from "../../../src/control/ledger/node-versions.js";
+import type { VersionRecord } from "../../../src/control/ledger/version-record.js";
+import type { ClusterView, NodeView } from "../../../src/control/ledger/view.js";
 
 const unlisted =
   "the processes cannot be listed; check that all NATS servers are up and that the user of the control hosts " +

@@ -6,14 +6,14 @@
 //   (`detector.ts`), flows with a backlog keep a short queue, and their excess is rejected on arrival.
 // - A query is shed as a whole and before it has any effect.
 
-import { limits } from "../../../src/config/limits.js";
-import { type Flow, isWithinShare } from "../../../src/flow/fair-queue.js";
-import { SendWindow } from "../../../src/flow/send-window.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effect, type Effects, none, type Request } from "../../../src/kernel/effect.js";
-import type { Fault } from "../../../src/kernel/fault.js";
-import { groupOf } from "../../../src/load/group.js";
-import { noTenant, type TenantGroup } from "../../../src/load/tenant-group.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { type Flow, isWithinShare } from "../../../src/base/flow/fair-queue.js";
+import { SendWindow } from "../../../src/base/flow/send-window.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effect, type Effects, none, type Request } from "../../../src/base/kernel/effect.js";
+import type { Fault } from "../../../src/base/kernel/fault.js";
+import { groupOf } from "../../../src/prediction/load/group.js";
+import { noTenant, type TenantGroup } from "../../../src/prediction/load/tenant-group.js";
 import type { RouterConfig } from "../config.js";
 import { clusterTable, parseSubject, timeoutOf } from "../query-subject.js";
 import type { Arrival, RequestTracker } from "../request-tracker.js";

@@ -4,7 +4,7 @@
 // (Nichols and Jacobson, 2012), the minimum of each interval is used, which ignores bursts.
 // Overload is relative to the deadline: requests that can wait much longer than those that overflow are not affected.
 
-import { limits } from "../../../src/config/limits.js";
+import { limits } from "../../../src/base/config/limits.js";
 import { detectorTuning } from "./tuning.js";
 
 const { intervalMs, minGrowth, minGrowingIntervals, growthShare, waitShare, holdMs, idleShare } = detectorTuning;

@@ -3,11 +3,11 @@
 // - Commits, aborts and watches have no window. Prepares are counted but never delayed, because their transaction may
 //   already hold locks on other nodes.
 
-import { limits } from "../../../src/config/limits.js";
-import { ConcurrencyLimit, type LimitRange } from "../../../src/flow/concurrency-limit.js";
-import type { Flow } from "../../../src/flow/fair-queue.js";
-import { SendWindow } from "../../../src/flow/send-window.js";
-import type { NodeId } from "../../../src/names/subjects.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { ConcurrencyLimit, type LimitRange } from "../../../src/base/flow/concurrency-limit.js";
+import type { Flow } from "../../../src/base/flow/fair-queue.js";
+import { SendWindow } from "../../../src/base/flow/send-window.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
 import type { Call, Operation } from "../call.js";
 import { admissionTuning, windowKinds, windowTuning } from "./tuning.js";
 

@@ -1,6 +1,6 @@
 // Replies to shed requests. They are constants, so that a rejection allocates nothing and is encoded only once.
 
-import { type Fault, fault } from "../../../src/kernel/fault.js";
+import { type Fault, fault } from "../../../src/base/kernel/fault.js";
 
 /** The saturated component. It is reported in `detail.shed`. */
 export type ShedCause = "node" | "router" | "client";

@@ -3,10 +3,10 @@
 // - A late retry is deducted, because its node has already counted it as unserved, and will count it again.
 // - A report is sent at most once. If its message is lost, so is the report.
 
-import { kindOf } from "../../../src/load/kinds.js";
-import { noTenant } from "../../../src/load/tenant-group.js";
-import type { NodeId } from "../../../src/names/subjects.js";
-import { maxShedPerOperation, type ShedDemand } from "../../../src/query/exec-options.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import { maxShedPerOperation, type ShedDemand } from "../../../src/data/query/exec-options.js";
+import { kindOf } from "../../../src/prediction/load/kinds.js";
+import { noTenant } from "../../../src/prediction/load/tenant-group.js";
 import type { Call } from "../call.js";
 import type { Target } from "./targets.js";
 

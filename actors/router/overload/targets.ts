@@ -1,13 +1,13 @@
 // Estimates which fragments a request would use, without validating or encoding its documents.
 
-import { isFields } from "../../../src/kernel/fields.js";
-import type { Hash } from "../../../src/kernel/hash.js";
-import type { Random } from "../../../src/kernel/random.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import { loadKinds } from "../../../src/load/kinds.js";
-import type { NodeId } from "../../../src/names/subjects.js";
-import { decodeQuery } from "../../../src/query/decode.js";
-import { positionAt } from "../../../src/query/decode-parts.js";
+import { isFields } from "../../../src/base/kernel/fields.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import type { Random } from "../../../src/base/kernel/random.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
+import { decodeQuery } from "../../../src/data/query/decode.js";
+import { positionAt } from "../../../src/data/query/decode-parts.js";
+import { loadKinds } from "../../../src/prediction/load/kinds.js";
 import type { Locations } from "../locations.js";
 import type { QuerySubject } from "../query-subject.js";
 

@@ -1,13 +1,13 @@
 // Finds the tenant of a request before it is decoded.
 // The result only decides the order of service here. Nodes derive the tenant of each operation themselves.
 
-import { isFields } from "../../../src/kernel/fields.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { noTenant, type TenantGroup, tenantGroup } from "../../../src/load/tenant-group.js";
-import { decodeKeyValue } from "../../../src/table/key.js";
-import type { TableDef } from "../../../src/table/table.js";
-import { tenantOfKey } from "../../../src/table/tenant.js";
-import { credentialOf } from "../../../src/tenant/credential.js";
+import { credentialOf } from "../../../src/api/tenant/credential.js";
+import { isFields } from "../../../src/base/kernel/fields.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { decodeKeyValue } from "../../../src/data/table/key.js";
+import type { TableDef } from "../../../src/data/table/table.js";
+import { tenantOfKey } from "../../../src/data/table/tenant.js";
+import { noTenant, type TenantGroup, tenantGroup } from "../../../src/prediction/load/tenant-group.js";
 import { clusterTable, type QuerySubject } from "../query-subject.js";
 
 const maxCachedUsers = 1024;

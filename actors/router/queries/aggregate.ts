@@ -1,8 +1,8 @@
 // Merges the partial groups of all fragments in a range. The groups are returned only when all rows are in them.
 
-import { ok } from "../../../src/kernel/fault.js";
-import { createGroups, encodeGroups, finishGroups, mergeGroups } from "../../../src/query/aggregate.js";
-import { brokenCursor, encodeStepCursor } from "../../../src/query/cursor.js";
+import { ok } from "../../../src/base/kernel/fault.js";
+import { createGroups, encodeGroups, finishGroups, mergeGroups } from "../../../src/data/query/aggregate.js";
+import { brokenCursor, encodeStepCursor } from "../../../src/data/query/cursor.js";
 import type { QueryHandler } from "../services.js";
 import { type Accumulator, canResume, otherResult, Step } from "./steps.js";
 

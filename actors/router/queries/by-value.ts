@@ -1,13 +1,13 @@
 // Finds a row by its value in a unique index across fragments. One read of the index entry replaces a scan of all
 // fragments.
 
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { claimsOf, isGlobalUnique, ownersIn } from "../../../src/query/claims.js";
-import { needsRecheck } from "../../../src/query/former-spellings.js";
-import { pathText } from "../../../src/query/path.js";
-import type { Document, FieldPath, Filter, Value } from "../../../src/query/query.js";
-import type { IndexDef, Position } from "../../../src/table/table.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { claimsOf, isGlobalUnique, ownersIn } from "../../../src/data/query/claims.js";
+import { needsRecheck } from "../../../src/data/query/former-spellings.js";
+import { pathText } from "../../../src/data/query/path.js";
+import type { Document, FieldPath, Filter, Value } from "../../../src/data/query/query.js";
+import type { IndexDef, Position } from "../../../src/data/table/table.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";

@@ -1,18 +1,18 @@
 // Tests one page of rows without writing: against the table's schema, or as the dry run of a range update.
 // The cursor carries the counts, so a step can be repeated and a check can be resumed at any time.
 
-import { executeStep } from "../../../src/fragment/step.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { type Fault, fault } from "../../../src/kernel/fault.js";
-import type { Fields } from "../../../src/kernel/fields.js";
-import { Budget } from "../../../src/query/budget.js";
-import { brokenCursor } from "../../../src/query/cursor.js";
-import { encodeDocument } from "../../../src/query/document.js";
-import { readFields, shapes } from "../../../src/query/request.js";
-import type { RangeUpdate } from "../../../src/query/update-range.js";
-import type { TableDef } from "../../../src/table/table.js";
-import { type SchemaCheck, schemaCheckOf } from "../../../src/validation/table-schema.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../../src/base/kernel/fault.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
+import { executeStep } from "../../../src/data/fragment/step.js";
+import { Budget } from "../../../src/data/query/budget.js";
+import { brokenCursor } from "../../../src/data/query/cursor.js";
+import { encodeDocument } from "../../../src/data/query/document.js";
+import { readFields, shapes } from "../../../src/data/query/request.js";
+import type { RangeUpdate } from "../../../src/data/query/update-range.js";
+import type { TableDef } from "../../../src/data/table/table.js";
+import { type SchemaCheck, schemaCheckOf } from "../../../src/data/validation/table-schema.js";
 import { withLatestTable } from "../latest-table.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";

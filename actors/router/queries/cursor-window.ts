@@ -1,14 +1,14 @@
 // Tests whether a row lies between two cursors of a scan.
 
-import { contains } from "../../../src/fragment/range.js";
-import { sortKeyOf } from "../../../src/indexes/sort-key.js";
-import type { Bytes } from "../../../src/kernel/bytes.js";
-import { ok, type Result } from "../../../src/kernel/fault.js";
-import type { Fields } from "../../../src/kernel/fields.js";
-import type { Target } from "../../../src/query/decode-parts.js";
-import { comparePlaces } from "../../../src/query/order.js";
-import { decodeScanBody, type ScanQuery } from "../../../src/query/range-check.js";
-import type { Position } from "../../../src/table/table.js";
+import type { Bytes } from "../../../src/base/kernel/bytes.js";
+import { ok, type Result } from "../../../src/base/kernel/fault.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
+import { contains } from "../../../src/data/fragment/range.js";
+import { sortKeyOf } from "../../../src/data/indexes/sort-key.js";
+import type { Target } from "../../../src/data/query/decode-parts.js";
+import { comparePlaces } from "../../../src/data/query/order.js";
+import { decodeScanBody, type ScanQuery } from "../../../src/data/query/range-check.js";
+import type { Position } from "../../../src/data/table/table.js";
 import { documentOf } from "../rows.js";
 
 export type CursorWindow = (position: Position, document: Bytes) => boolean;

@@ -5,16 +5,16 @@
 // - The cursor passes a page only when all its rows are done, so any step can be repeated.
 // - The reply is sent when no delete is in flight. Its count is exact, unless it is an error with an unknown outcome.
 
-import { limits } from "../../../src/config/limits.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
-import { type Fault, fault, ok, type Result, retryOf } from "../../../src/kernel/fault.js";
-import type { Fields } from "../../../src/kernel/fields.js";
-import { isGlobalUnique } from "../../../src/query/claims.js";
-import { each, positionAt } from "../../../src/query/decode-parts.js";
-import { DeleteProgress } from "../../../src/query/delete-progress.js";
-import { encodeDeleteCursor, type RangeDelete } from "../../../src/query/delete-range.js";
-import type { Position } from "../../../src/table/table.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effect, type Effects, none } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault, ok, type Result, retryOf } from "../../../src/base/kernel/fault.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
+import { isGlobalUnique } from "../../../src/data/query/claims.js";
+import { each, positionAt } from "../../../src/data/query/decode-parts.js";
+import { DeleteProgress } from "../../../src/data/query/delete-progress.js";
+import { encodeDeleteCursor, type RangeDelete } from "../../../src/data/query/delete-range.js";
+import type { Position } from "../../../src/data/table/table.js";
 import { faultIn } from "../faults.js";
 import type { PendingRequest, RequestTracker } from "../request-tracker.js";
 import type { Row } from "../rows.js";

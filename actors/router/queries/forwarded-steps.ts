@@ -1,12 +1,12 @@
 // In a client, forwards the steps of range deletes, range updates and schema checks to a router of the cluster, which
 // keeps the audit log and knows the schemas.
 
-import type { Context } from "../../../src/kernel/context.js";
-import type { AskOutcome, Effects, Ticket } from "../../../src/kernel/effect.js";
-import { fault } from "../../../src/kernel/fault.js";
-import { isFields } from "../../../src/kernel/fields.js";
-import type { Tickets } from "../../../src/kernel/tickets.js";
-import { subjects } from "../../../src/names/subjects.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { AskOutcome, Effects, Ticket } from "../../../src/base/kernel/effect.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import { isFields } from "../../../src/base/kernel/fields.js";
+import type { Tickets } from "../../../src/base/kernel/tickets.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import type { PendingRequest, RequestTracker } from "../request-tracker.js";
 import { deleteTuning } from "./tuning.js";
 

@@ -1,14 +1,14 @@
 // Point reads (get and getMany). Each key is one operation, and rows are returned in the order of the keys.
 
-import { limits } from "../../../src/config/limits.js";
-import { projectBytes } from "../../../src/fragment/project-row.js";
-import type { Effect, Effects } from "../../../src/kernel/effect.js";
-import { fault } from "../../../src/kernel/fault.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import type { Op } from "../../../src/query/exec.js";
-import { createProjection, type Projection } from "../../../src/query/projection.js";
-import type { ReadLevel } from "../../../src/query/query.js";
-import type { Position } from "../../../src/table/table.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Effect, Effects } from "../../../src/base/kernel/effect.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
+import { projectBytes } from "../../../src/data/fragment/project-row.js";
+import type { Op } from "../../../src/data/query/exec.js";
+import { createProjection, type Projection } from "../../../src/data/query/projection.js";
+import type { ReadLevel } from "../../../src/data/query/query.js";
+import type { Position } from "../../../src/data/table/table.js";
 import type { Operation, Outcome } from "../call.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";

@@ -1,18 +1,18 @@
-// Serves the journal (`src/fragment/journal.ts`) to backups.
+// Serves the journal (`src/data/fragment/journal.ts`) to backups.
 
-import { limits } from "../../../src/config/limits.js";
-import { emptyBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { ok, type Result } from "../../../src/kernel/fault.js";
-import { mergedInto } from "../../../src/ledger/lineage.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { markAt } from "../../../src/ledger/watch-marks.js";
-import type { BodyOf } from "../../../src/protocol/operations.js";
-import { tablesPage } from "../../../src/protocol/reply-page.js";
-import { decodeWatchCursor, fingerprintOf } from "../../../src/query/cursor.js";
-import type { WatchPlace } from "../../../src/query/query.js";
-import type { TableDef } from "../../../src/table/table.js";
+import type { BodyOf } from "../../../src/api/protocol/operations.js";
+import { tablesPage } from "../../../src/api/protocol/reply-page.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { emptyBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { ok, type Result } from "../../../src/base/kernel/fault.js";
+import { mergedInto } from "../../../src/control/ledger/lineage.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { markAt } from "../../../src/control/ledger/watch-marks.js";
+import { decodeWatchCursor, fingerprintOf } from "../../../src/data/query/cursor.js";
+import type { WatchPlace } from "../../../src/data/query/query.js";
+import type { TableDef } from "../../../src/data/table/table.js";
 import { unknownTable } from "../errors.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";

@@ -1,8 +1,8 @@
 // Reads the sample from which `explain` warns of paths that run into lists.
 
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { listCheckOf } from "../../../src/query/list-warnings.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { listCheckOf } from "../../../src/data/query/list-warnings.js";
 import type { Callback } from "../transactions/read-rows.js";
 import { type PageRequest, type Scanner, scanPage } from "../transactions/scan-page.js";
 

@@ -5,19 +5,19 @@
 // - A new reply replaces the previous one, so a row that changes between two rounds is neither lost nor repeated.
 // - If a fragment is slow, a `partial` scan starts again in steps (`ordered-steps.ts`).
 
-import { limits } from "../../../src/config/limits.js";
-import { intersect } from "../../../src/fragment/range.js";
-import { planOrder } from "../../../src/indexes/order-plan.js";
-import { compareBytes, emptyBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import { pack } from "../../../src/kernel/msgpack.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import { encodeOrderCursor } from "../../../src/query/cursor.js";
-import { type OrderedRow, type ScanOp, scanRowBytes } from "../../../src/query/exec.js";
-import { comparePlaces, endOfValues, hasValue, startOfRows } from "../../../src/query/order.js";
-import type { Order, Place } from "../../../src/query/query.js";
-import type { PositionRange } from "../../../src/table/table.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { compareBytes, emptyBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
+import { intersect } from "../../../src/data/fragment/range.js";
+import { planOrder } from "../../../src/data/indexes/order-plan.js";
+import { encodeOrderCursor } from "../../../src/data/query/cursor.js";
+import { type OrderedRow, type ScanOp, scanRowBytes } from "../../../src/data/query/exec.js";
+import { comparePlaces, endOfValues, hasValue, startOfRows } from "../../../src/data/query/order.js";
+import type { Order, Place } from "../../../src/data/query/query.js";
+import type { PositionRange } from "../../../src/data/table/table.js";
 import type { Outcome } from "../call.js";
 import { rowOf } from "../rows.js";
 import { rejectForFragment, send } from "../services.js";

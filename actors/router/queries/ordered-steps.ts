@@ -2,20 +2,20 @@
 // so far, and the pages until the end of the search are empty.
 // Invariant: of the rows that have been examined, `top` holds all up to `end`.
 
-import { limits } from "../../../src/config/limits.js";
-import { expiryOf, withoutExpiry } from "../../../src/fragment/expiry.js";
-import { type Bytes, copyBytes, emptyBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { ok, type Result } from "../../../src/kernel/fault.js";
-import { unpack } from "../../../src/kernel/msgpack.js";
-import { brokenCursor, encodeOrderCursor, encodeStepCursor } from "../../../src/query/cursor.js";
-import { type OrderedRow, type ScanOp, scanRowBytes } from "../../../src/query/exec.js";
-import { comparePlaces, decodePlace, encodePlace } from "../../../src/query/order.js";
-import type { Order, Place, Unread } from "../../../src/query/query.js";
-import { TopRows } from "../../../src/query/top-rows.js";
-import { cleanValue, isFields } from "../../../src/query/value.js";
-import { keyOfPosition } from "../../../src/table/key.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { type Bytes, copyBytes, emptyBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { ok, type Result } from "../../../src/base/kernel/fault.js";
+import { unpack } from "../../../src/base/kernel/msgpack.js";
+import { expiryOf, withoutExpiry } from "../../../src/data/fragment/expiry.js";
+import { brokenCursor, encodeOrderCursor, encodeStepCursor } from "../../../src/data/query/cursor.js";
+import { type OrderedRow, type ScanOp, scanRowBytes } from "../../../src/data/query/exec.js";
+import { comparePlaces, decodePlace, encodePlace } from "../../../src/data/query/order.js";
+import type { Order, Place, Unread } from "../../../src/data/query/query.js";
+import { TopRows } from "../../../src/data/query/top-rows.js";
+import { cleanValue, isFields } from "../../../src/data/query/value.js";
+import { keyOfPosition } from "../../../src/data/table/key.js";
 import type { Result as NodeResult } from "../call.js";
 import { rowOf } from "../rows.js";
 import { countsRows, maxReplyBytes, noRoom } from "./page.js";

@@ -1,12 +1,12 @@
 // What all pages of a scan have in common: their size limits, and the plan that `explain` adds.
 
-import { maxPageBytes } from "../../../src/fragment/message-sizes.js";
-import { explainPlan, withoutAdvice } from "../../../src/indexes/explain.js";
-import { fault } from "../../../src/kernel/fault.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
-import type { Examined } from "../../../src/query/exec.js";
-import { withWarnings } from "../../../src/query/list-warnings.js";
-import type { TableDef } from "../../../src/table/table.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
+import { maxPageBytes } from "../../../src/data/fragment/message-sizes.js";
+import { explainPlan, withoutAdvice } from "../../../src/data/indexes/explain.js";
+import type { Examined } from "../../../src/data/query/exec.js";
+import { withWarnings } from "../../../src/data/query/list-warnings.js";
+import type { TableDef } from "../../../src/data/table/table.js";
 import type { RouterConfig } from "../config.js";
 import type { QueryOf } from "../services.js";
 import { canResume, type ScanRequest } from "./steps.js";

@@ -6,20 +6,20 @@
 // For a scan that was read only in part, `cursor` and `until` exclude the rows before and after that part.
 
 import * as z from "zod";
-import { limits } from "../../../src/config/limits.js";
-import { contains } from "../../../src/fragment/range.js";
-import { afterBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import { fault, ok, type Result } from "../../../src/kernel/fault.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { each, filterIn, positionAt, type Target } from "../../../src/query/decode-parts.js";
-import type { OpResult } from "../../../src/query/exec.js";
-import type { Filter } from "../../../src/query/query.js";
-import { decodeRange } from "../../../src/query/range.js";
-import { orderedRangeShape } from "../../../src/query/range-check.js";
-import { type Fields, readFields, shapes } from "../../../src/query/request.js";
-import type { PositionRange } from "../../../src/table/table.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { afterBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import { fault, ok, type Result } from "../../../src/base/kernel/fault.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { contains } from "../../../src/data/fragment/range.js";
+import { each, filterIn, positionAt, type Target } from "../../../src/data/query/decode-parts.js";
+import type { OpResult } from "../../../src/data/query/exec.js";
+import type { Filter } from "../../../src/data/query/query.js";
+import { decodeRange } from "../../../src/data/query/range.js";
+import { orderedRangeShape } from "../../../src/data/query/range-check.js";
+import { type Fields, readFields, shapes } from "../../../src/data/query/request.js";
+import type { PositionRange } from "../../../src/data/table/table.js";
 import type { Call, Outcome } from "../call.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";

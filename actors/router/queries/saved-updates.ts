@@ -1,17 +1,17 @@
 // Lets a backup read the progress of a table's range updates, and a restore write it to the restored table.
 
-import { digestOf } from "../../../src/fragment/request-digest.js";
-import { emptyBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { progressTableOf } from "../../../src/ledger/lookup.js";
-import { unsupportedByCluster } from "../../../src/ledger/node-versions.js";
-import type { BodyOf } from "../../../src/protocol/operations.js";
-import { each } from "../../../src/query/decode-parts.js";
-import { newTransactionId } from "../../../src/query/phase.js";
-import { decodeScanBody } from "../../../src/query/range-check.js";
-import { exportedProgress, restoredProgressWrite } from "../../../src/query/restored-progress.js";
+import type { BodyOf } from "../../../src/api/protocol/operations.js";
+import { emptyBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { progressTableOf } from "../../../src/control/ledger/lookup.js";
+import { unsupportedByCluster } from "../../../src/control/ledger/node-versions.js";
+import { digestOf } from "../../../src/data/fragment/request-digest.js";
+import { each } from "../../../src/data/query/decode-parts.js";
+import { newTransactionId } from "../../../src/data/query/phase.js";
+import { decodeScanBody } from "../../../src/data/query/range-check.js";
+import { exportedProgress, restoredProgressWrite } from "../../../src/data/query/restored-progress.js";
 import { unknownTable } from "../errors.js";
 import type { Leaders } from "../leaders.js";
 import type { Located } from "../locations.js";

@@ -4,16 +4,16 @@
 //   rows than the page can hold.
 // - Only the last page is empty, unless the query is `partial`. Every cursor lies beyond the previous one.
 
-import { intersect } from "../../../src/fragment/range.js";
-import { planLookups } from "../../../src/indexes/plan.js";
-import { afterBytes, compareBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effect, Effects } from "../../../src/kernel/effect.js";
-import { none } from "../../../src/kernel/effect.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import { encodeScanCursor } from "../../../src/query/cursor.js";
-import { type ScanRow, scanRowBytes } from "../../../src/query/exec.js";
-import type { Position, PositionRange } from "../../../src/table/table.js";
+import { afterBytes, compareBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effect, Effects } from "../../../src/base/kernel/effect.js";
+import { none } from "../../../src/base/kernel/effect.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
+import { intersect } from "../../../src/data/fragment/range.js";
+import { planLookups } from "../../../src/data/indexes/plan.js";
+import { encodeScanCursor } from "../../../src/data/query/cursor.js";
+import { type ScanRow, scanRowBytes } from "../../../src/data/query/exec.js";
+import type { Position, PositionRange } from "../../../src/data/table/table.js";
 import type { Outcome } from "../call.js";
 import { withLatestTable } from "../latest-table.js";
 import type { Located } from "../locations.js";

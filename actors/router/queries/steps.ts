@@ -3,16 +3,16 @@
 //   fragments, so a row counts once whatever is split, merged or moved, and any step can be repeated on any router.
 // - Only a `partial` query is interrupted, and then it gets none of its result.
 
-import { supports } from "../../../src/config/versions.js";
-import { covers, intersect } from "../../../src/fragment/range.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import { fail, type Result, retryOf } from "../../../src/kernel/fault.js";
-import type { Op } from "../../../src/query/exec.js";
-import type { Place, Unread } from "../../../src/query/query.js";
-import { tenantOfFilter } from "../../../src/query/tenant-filter.js";
-import type { Position, PositionRange } from "../../../src/table/table.js";
-import { withoutForeignKeys } from "../../../src/table/tenant-range.js";
+import { supports } from "../../../src/base/config/versions.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import { fail, type Result, retryOf } from "../../../src/base/kernel/fault.js";
+import { covers, intersect } from "../../../src/data/fragment/range.js";
+import type { Op } from "../../../src/data/query/exec.js";
+import type { Place, Unread } from "../../../src/data/query/query.js";
+import { tenantOfFilter } from "../../../src/data/query/tenant-filter.js";
+import type { Position, PositionRange } from "../../../src/data/table/table.js";
+import { withoutForeignKeys } from "../../../src/data/table/tenant-range.js";
 import type { Result as NodeResult, Outcome } from "../call.js";
 import { faultIn } from "../faults.js";
 import type { Located } from "../locations.js";

@@ -6,17 +6,18 @@
 // - Batches start with one row, and grow as far as the time allows.
 // - A batch that fails is halved until the row at fault is alone, so an update stops exactly before that row.
 
-import { digestOf } from "../../../src/fragment/request-digest.js";
-import { batchGrowth, firstBatchRows, nextBatchRows } from "../../../src/kernel/batch-size.js";
-import { emptyBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { type Fault, fault, ok, retryOf } from "../../../src/kernel/fault.js";
-import { mayHaveLostWrites } from "../../../src/kernel/lost-versions.js";
-import { progressTableOf } from "../../../src/ledger/lookup.js";
-import { unsupportedByCluster } from "../../../src/ledger/node-versions.js";
-import { newTransactionId } from "../../../src/query/phase.js";
-import { rebound } from "../../../src/query/restored-progress.js";
+import { credentialOf } from "../../../src/api/tenant/credential.js";
+import { batchGrowth, firstBatchRows, nextBatchRows } from "../../../src/base/kernel/batch-size.js";
+import { emptyBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault, ok, retryOf } from "../../../src/base/kernel/fault.js";
+import { mayHaveLostWrites } from "../../../src/base/kernel/lost-versions.js";
+import { progressTableOf } from "../../../src/control/ledger/lookup.js";
+import { unsupportedByCluster } from "../../../src/control/ledger/node-versions.js";
+import { digestOf } from "../../../src/data/fragment/request-digest.js";
+import { newTransactionId } from "../../../src/data/query/phase.js";
+import { rebound } from "../../../src/data/query/restored-progress.js";
 import {
   notBegun,
   type Progress,
@@ -24,10 +25,9 @@ import {
   progressPosition,
   progressWrite,
   resumeHint,
-} from "../../../src/query/update-progress.js";
-import { decodeUpdateCursor, encodeUpdateCursor, type RangeUpdate } from "../../../src/query/update-range.js";
-import type { Position } from "../../../src/table/table.js";
-import { credentialOf } from "../../../src/tenant/credential.js";
+} from "../../../src/data/query/update-progress.js";
+import { decodeUpdateCursor, encodeUpdateCursor, type RangeUpdate } from "../../../src/data/query/update-range.js";
+import type { Position } from "../../../src/data/table/table.js";
 import { faultIn } from "../faults.js";
 import { withLatestTable } from "../latest-table.js";
 import type { Leaders } from "../leaders.js";

@@ -2,12 +2,12 @@
 // a client library of 0.2 runs it. A primary answers a retry with one consecutive version per step. After a transaction,
 // that is wrong if the batch names a row twice, or if a split put its rows into different records.
 
-import { byteText } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
-import type { OpResult } from "../../../src/query/exec.js";
-import type { WriteStep } from "../../../src/query/query.js";
+import { byteText } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
+import type { OpResult } from "../../../src/data/query/exec.js";
+import type { WriteStep } from "../../../src/data/query/query.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { type OperationSpec, type QueryOf, type Services, send } from "../services.js";

@@ -8,21 +8,21 @@
 // - Logs that are read together share the room in the answer, because what does not fit must be read again.
 // - An answer without `more` has read every log to its end.
 
-import { limits } from "../../../src/config/limits.js";
-import { supports } from "../../../src/config/versions.js";
-import type { JournalDetail } from "../../../src/fragment/journal.js";
-import { type Bytes, emptyBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import { type Fault, fault } from "../../../src/kernel/fault.js";
-import { fromNow, markAt, otherHistory, planWatch, type WatchedLog } from "../../../src/ledger/watch-marks.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
-import { encodeWatchCursor } from "../../../src/query/cursor.js";
-import { decodeDocument } from "../../../src/query/document.js";
-import type { Change, OpResult } from "../../../src/query/exec.js";
-import { matches } from "../../../src/query/filter.js";
-import type { WatchMark } from "../../../src/query/query.js";
-import { tenantPart } from "../../../src/query/tenant-filter.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { supports } from "../../../src/base/config/versions.js";
+import { type Bytes, emptyBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../../src/base/kernel/fault.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
+import { fromNow, markAt, otherHistory, planWatch, type WatchedLog } from "../../../src/control/ledger/watch-marks.js";
+import type { JournalDetail } from "../../../src/data/fragment/journal.js";
+import { encodeWatchCursor } from "../../../src/data/query/cursor.js";
+import { decodeDocument } from "../../../src/data/query/document.js";
+import type { Change, OpResult } from "../../../src/data/query/exec.js";
+import { matches } from "../../../src/data/query/filter.js";
+import type { WatchMark } from "../../../src/data/query/query.js";
+import { tenantPart } from "../../../src/data/query/tenant-filter.js";
 import type { Outcome } from "../call.js";
 import { tableGone } from "../errors.js";
 import type { Located } from "../locations.js";

@@ -1,13 +1,13 @@
 // The reply to a write. Rows get their versions only after a transaction has committed, so these are fetched then.
 // The write is applied by that time: if the fetch fails, the caller gets UNKNOWN_OUTCOME, never a refusal.
 
-import { isInReceipts, receiptsFor } from "../../../src/fragment/receipts.js";
-import { type Bytes, byteText, emptyBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import { type Fault, fault } from "../../../src/kernel/fault.js";
-import type { Op } from "../../../src/query/exec.js";
-import { newTransactionId } from "../../../src/query/phase.js";
+import { type Bytes, byteText, emptyBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../../src/base/kernel/fault.js";
+import { isInReceipts, receiptsFor } from "../../../src/data/fragment/receipts.js";
+import type { Op } from "../../../src/data/query/exec.js";
+import { newTransactionId } from "../../../src/data/query/phase.js";
 import type { Result } from "../call.js";
 import { tableGone } from "../errors.js";
 import type { Located } from "../locations.js";
@@ -97,7 +97,7 @@ export function replyFromRequestId(write: Write, context: Context): Effects {
   return send(services, pending, table, spec, context);
 }
 
-/** Asks the fragment of each row for the version that the transaction recorded (`src/fragment/receipts.ts`). */
+/** Asks the fragment of each row for the version that the transaction recorded (`src/data/fragment/receipts.ts`). */
 export function replyFromReceipts(write: Write, documents: Commit["documents"], context: Context): Effects {
   const { services, pending, table, query } = write;
   pending.inDoubt = true;

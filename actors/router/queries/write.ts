@@ -4,15 +4,15 @@
 // receipts (the row versions that a transaction records). A batch must then stay within one fragment, and its returned
 // documents are cached with the request id instead of with the receipts.
 
-import { limits } from "../../../src/config/limits.js";
-import { supports } from "../../../src/config/versions.js";
-import { isInReceipts, receiptsFor } from "../../../src/fragment/receipts.js";
-import { digestOf } from "../../../src/fragment/request-digest.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { type Fault, fault } from "../../../src/kernel/fault.js";
-import { isGlobalUnique, requiredClaimChanges } from "../../../src/query/claims.js";
-import type { TableStep } from "../../../src/query/decode-transaction.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { supports } from "../../../src/base/config/versions.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../../src/base/kernel/fault.js";
+import { isInReceipts, receiptsFor } from "../../../src/data/fragment/receipts.js";
+import { digestOf } from "../../../src/data/fragment/request-digest.js";
+import { isGlobalUnique, requiredClaimChanges } from "../../../src/data/query/claims.js";
+import type { TableStep } from "../../../src/data/query/decode-transaction.js";
 import type { Call } from "../call.js";
 import type { Located } from "../locations.js";
 import { memoryLimitReached } from "../request-tracker.js";

@@ -1,13 +1,13 @@
 // Admits transactions: decodes a `transact` request, and checks that the cluster is new enough.
 
-import { featureVersions, supports } from "../../../src/config/versions.js";
-import { digestOf } from "../../../src/fragment/request-digest.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import type { Fault } from "../../../src/kernel/fault.js";
-import { fault } from "../../../src/kernel/fault.js";
-import { unsupportedByNodes } from "../../../src/ledger/node-versions.js";
-import { decodeTransaction } from "../../../src/query/decode-transaction.js";
+import { featureVersions, supports } from "../../../src/base/config/versions.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import type { Fault } from "../../../src/base/kernel/fault.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import { unsupportedByNodes } from "../../../src/control/ledger/node-versions.js";
+import { digestOf } from "../../../src/data/fragment/request-digest.js";
+import { decodeTransaction } from "../../../src/data/query/decode-transaction.js";
 import type { Located } from "../locations.js";
 import { memoryLimitReached, type PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";

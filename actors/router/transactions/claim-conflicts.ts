@@ -2,14 +2,14 @@
 // its claim (the entry in the unique index) is stale, usually because the row has expired. Stale claims are released in
 // transactions of their own, so that this progress survives a retry and never touches the caller's steps.
 
-import { emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import type { Fault } from "../../../src/kernel/fault.js";
-import { heldKeys, withPlainKeys } from "../../../src/query/claim-keys.js";
-import { uniqueViolation } from "../../../src/query/claims.js";
-import type { TableStep } from "../../../src/query/decode-transaction.js";
-import type { IndexDef, Position } from "../../../src/table/table.js";
+import { emptyBytes, sameBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import type { Fault } from "../../../src/base/kernel/fault.js";
+import { heldKeys, withPlainKeys } from "../../../src/data/query/claim-keys.js";
+import { uniqueViolation } from "../../../src/data/query/claims.js";
+import type { TableStep } from "../../../src/data/query/decode-transaction.js";
+import type { IndexDef, Position } from "../../../src/data/table/table.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";

@@ -1,22 +1,28 @@
-// Builds the steps that a transaction needs to maintain unique indexes across fragments (`src/query/claims.ts`). A row
+// Builds the steps that a transaction needs to maintain unique indexes across fragments (`src/data/query/claims.ts`). A row
 // claims a value by writing its index entry, and releases it by deleting that entry.
 // - Each row's primary reports which values a write claims and releases.
 // - The claims of an insert are predicted, which saves a round trip. The primary must still confirm them, because later
 //   steps may change the row again.
 // - Values are released before they are claimed, so that two rows can swap them.
 
-import { supports } from "../../../src/config/versions.js";
-import { type Bytes, byteText, emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { listVariants, plainKey, withPlainKeys } from "../../../src/query/claim-keys.js";
-import { type ClaimChange, claimChangesOf, freeFor, isGlobalUnique, valueDocument } from "../../../src/query/claims.js";
-import type { TableStep } from "../../../src/query/decode-transaction.js";
-import { checkDocument, decodeDocument, encodeDocument } from "../../../src/query/document.js";
-import type { WriteStep } from "../../../src/query/query.js";
-import { sharingDocument } from "../../../src/query/shared-claims.js";
-import { decodeKey, positionOf } from "../../../src/table/key.js";
-import type { Position } from "../../../src/table/table.js";
+import { supports } from "../../../src/base/config/versions.js";
+import { type Bytes, byteText, emptyBytes, sameBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { listVariants, plainKey, withPlainKeys } from "../../../src/data/query/claim-keys.js";
+import {
+  type ClaimChange,
+  claimChangesOf,
+  freeFor,
+  isGlobalUnique,
+  valueDocument,
+} from "../../../src/data/query/claims.js";
+import type { TableStep } from "../../../src/data/query/decode-transaction.js";
+import { checkDocument, decodeDocument, encodeDocument } from "../../../src/data/query/document.js";
+import type { WriteStep } from "../../../src/data/query/query.js";
+import { sharingDocument } from "../../../src/data/query/shared-claims.js";
+import { decodeKey, positionOf } from "../../../src/data/table/key.js";
+import type { Position } from "../../../src/data/table/table.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";
@@ -171,7 +177,7 @@ function findDuplicate(steps: readonly ClaimStep[]): StepPlan["duplicate"] {
   return undefined;
 }
 
-/** Whether unique indexes still allow only one null; see `src/legacy/null-claims.ts`. */
+/** Whether unique indexes still allow only one null; see `src/data/legacy/null-claims.ts`. */
 export function claimsNulls({ locations }: Services): boolean {
   return !locations.views().some((view) => supports(view, "nullsNotUnique"));
 }
@@ -197,7 +203,7 @@ export function claimName({ values, place }: ClaimStep, owner: Position): string
 
 /**
  * Reads the index entries that release 0.2 wrote for list members, then calls `retry`. They exist only under a tagged
- * key (`src/query/claim-keys.ts`), so claiming the plain key would not conflict with them. Reading them is much cheaper
+ * key (`src/data/query/claim-keys.ts`), so claiming the plain key would not conflict with them. Reading them is much cheaper
  * than locking every variant. Returns undefined if all were read before.
  */
 export function findListClaims(

@@ -10,14 +10,14 @@
 // - A request fails or is retried only after its attempt is known to be aborted.
 // - Temporary refusals are retried until the deadline, under a new id of the same age.
 
-import { sameBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
-import { type Fault, fault } from "../../../src/kernel/fault.js";
-import { isNullClaim } from "../../../src/legacy/null-claims.js";
-import { requiredClaimChanges } from "../../../src/query/claims.js";
-import { newTransactionId } from "../../../src/query/phase.js";
-import type { Position } from "../../../src/table/table.js";
+import { sameBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effect, type Effects, none } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../../src/base/kernel/fault.js";
+import { isNullClaim } from "../../../src/data/legacy/null-claims.js";
+import { requiredClaimChanges } from "../../../src/data/query/claims.js";
+import { newTransactionId } from "../../../src/data/query/phase.js";
+import type { Position } from "../../../src/data/table/table.js";
 import type { Call, Outcome } from "../call.js";
 import { tableGone } from "../errors.js";
 import type { Located } from "../locations.js";

@@ -1,6 +1,6 @@
 // The commit decision: a pure function of the votes that the parts of a transaction have returned so far.
 
-import type { Fault } from "../../../src/kernel/fault.js";
+import type { Fault } from "../../../src/base/kernel/fault.js";
 import { retryDecisionOf } from "../retry-decision.js";
 
 export type Vote =

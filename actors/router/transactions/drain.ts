@@ -1,18 +1,18 @@
 // Drains a table's transactions before it is dropped. Its locks may be the only evidence that a transaction committed,
 // so dropping them early would undo acknowledged writes in other tables.
-// The nodes refuse new prepares for the table for as long as the drop can commit (`src/ledger/drop-fence.ts`).
+// The nodes refuse new prepares for the table for as long as the drop can commit (`src/control/ledger/drop-fence.ts`).
 // The drop also deletes the table's log, so it first gives running continuous backups time to read it.
 
-import { supports } from "../../../src/config/versions.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import { type Fault, fault } from "../../../src/kernel/fault.js";
-import { isCatchingUp } from "../../../src/ledger/backup-reports.js";
-import { type DropFence, leadershipOf, livePrimaries } from "../../../src/ledger/drop-fence.js";
-import { unsupportedByNodes } from "../../../src/ledger/node-versions.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
-import type { AdminRequest } from "../../../src/protocol/admin-codec.js";
+import type { AdminRequest } from "../../../src/api/protocol/admin-codec.js";
+import { supports } from "../../../src/base/config/versions.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../../src/base/kernel/fault.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
+import { isCatchingUp } from "../../../src/control/ledger/backup-reports.js";
+import { type DropFence, leadershipOf, livePrimaries } from "../../../src/control/ledger/drop-fence.js";
+import { unsupportedByNodes } from "../../../src/control/ledger/node-versions.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
 import type { NodeReply, NodeSurvey } from "../node-survey.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";

@@ -4,16 +4,16 @@
 // - If two rows have the same value at the same time, the index build fails and the reply names both rows. In a
 //   rebuild, they share the claim instead.
 
-import { type Bytes, emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { fault } from "../../../src/kernel/fault.js";
-import { isFields } from "../../../src/kernel/fields.js";
-import { heldKeys, plainKey, storedKeys, withPlainKeys } from "../../../src/query/claim-keys.js";
-import { type ClaimChange, duplicateRows, hasValues, without } from "../../../src/query/claims.js";
-import type { Document, WriteStep } from "../../../src/query/query.js";
-import { boundText } from "../../../src/table/key.js";
-import type { IndexDef, Position } from "../../../src/table/table.js";
+import { type Bytes, emptyBytes, sameBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import { isFields } from "../../../src/base/kernel/fields.js";
+import { heldKeys, plainKey, storedKeys, withPlainKeys } from "../../../src/data/query/claim-keys.js";
+import { type ClaimChange, duplicateRows, hasValues, without } from "../../../src/data/query/claims.js";
+import type { Document, WriteStep } from "../../../src/data/query/query.js";
+import { boundText } from "../../../src/data/table/key.js";
+import type { IndexDef, Position } from "../../../src/data/table/table.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";

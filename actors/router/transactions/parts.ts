@@ -1,13 +1,13 @@
 // Divides the steps of a transaction into parts, each of which one fragment prepares. Also chooses the home row, whose
 // lock is the primary lock: it records the transaction's outcome.
 
-import { limits } from "../../../src/config/limits.js";
-import { byteText, compareBytes } from "../../../src/kernel/bytes.js";
-import { invariant } from "../../../src/kernel/invariant.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
-import type { TableStep } from "../../../src/query/decode-transaction.js";
-import { mayBeIndex, type RowRef, type TransactionId } from "../../../src/query/phase.js";
-import type { WriteStep } from "../../../src/query/query.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { byteText, compareBytes } from "../../../src/base/kernel/bytes.js";
+import { invariant } from "../../../src/base/kernel/invariant.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
+import type { TableStep } from "../../../src/data/query/decode-transaction.js";
+import { mayBeIndex, type RowRef, type TransactionId } from "../../../src/data/query/phase.js";
+import type { WriteStep } from "../../../src/data/query/query.js";
 import type { Located, Locations } from "../locations.js";
 import type { LockModes } from "./row-queues.js";
 

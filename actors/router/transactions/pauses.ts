@@ -1,8 +1,8 @@
 // Delays the next attempt of a request, with exponential backoff and one timer for all requests.
 
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import type { Fault } from "../../../src/kernel/fault.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import type { Fault } from "../../../src/base/kernel/fault.js";
 import { isWorthReporting, type PendingRequest } from "../request-tracker.js";
 import { commitTuning } from "./tuning.js";
 

@@ -1,15 +1,15 @@
 // The first phase of an attempt: sends each part to its fragment and turns the answers into votes.
 
-import { limits } from "../../../src/config/limits.js";
-import { type Bytes, byteText, emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import { type Fault, fault, ok, type Result } from "../../../src/kernel/fault.js";
-import { invariant } from "../../../src/kernel/invariant.js";
-import { requiredClaimChanges } from "../../../src/query/claims.js";
-import type { Phase, PhaseReply } from "../../../src/query/phase.js";
-import { type IdempotencyKey, newTransactionId } from "../../../src/query/phase.js";
-import type { Position } from "../../../src/table/table.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { type Bytes, byteText, emptyBytes, sameBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault, ok, type Result } from "../../../src/base/kernel/fault.js";
+import { invariant } from "../../../src/base/kernel/invariant.js";
+import { requiredClaimChanges } from "../../../src/data/query/claims.js";
+import type { Phase, PhaseReply } from "../../../src/data/query/phase.js";
+import { type IdempotencyKey, newTransactionId } from "../../../src/data/query/phase.js";
+import type { Position } from "../../../src/data/table/table.js";
 import type { Call, Outcome } from "../call.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";

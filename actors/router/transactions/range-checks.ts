@@ -5,20 +5,20 @@
 //   4. The reservations are confirmed. Between steps 3 and 4, all conditions therefore held at the same instant.
 //   5. The coordinator proposes the commit. Recovery cannot repeat step 4, so it aborts the attempt if it comes first.
 
-import { limits } from "../../../src/config/limits.js";
-import { contains } from "../../../src/fragment/range.js";
-import { RowsDigest } from "../../../src/fragment/rows-digest.js";
-import { byteText, sameBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
-import { type Fault, fault } from "../../../src/kernel/fault.js";
-import { invariant } from "../../../src/kernel/invariant.js";
-import { pack } from "../../../src/kernel/msgpack.js";
-import type { TableRange } from "../../../src/query/decode-transaction.js";
-import type { TransactionId } from "../../../src/query/phase.js";
-import type { RangeCheck } from "../../../src/query/range-check.js";
-import { encodeRange, maxHoldMs } from "../../../src/query/reservation-phase.js";
-import type { Position } from "../../../src/table/table.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { byteText, sameBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effect, type Effects, none } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../../src/base/kernel/fault.js";
+import { invariant } from "../../../src/base/kernel/invariant.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import { contains } from "../../../src/data/fragment/range.js";
+import { RowsDigest } from "../../../src/data/fragment/rows-digest.js";
+import type { TableRange } from "../../../src/data/query/decode-transaction.js";
+import type { TransactionId } from "../../../src/data/query/phase.js";
+import type { RangeCheck } from "../../../src/data/query/range-check.js";
+import { encodeRange, maxHoldMs } from "../../../src/data/query/reservation-phase.js";
+import type { Position } from "../../../src/data/table/table.js";
 import type { Located } from "../locations.js";
 import type { Resume } from "./pauses.js";
 import { type Callback, mapConcurrently } from "./read-rows.js";

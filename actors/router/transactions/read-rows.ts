@@ -1,12 +1,12 @@
 // Strong reads of single rows on behalf of a request, and a way to run many of them.
 
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effect, type Effects, none } from "../../../src/kernel/effect.js";
-import { isObsoleteNullClaim } from "../../../src/legacy/null-claims.js";
-import { ownersIn } from "../../../src/query/claims.js";
-import type { OpResult } from "../../../src/query/exec.js";
-import type { Document } from "../../../src/query/query.js";
-import type { Position } from "../../../src/table/table.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effect, type Effects, none } from "../../../src/base/kernel/effect.js";
+import { isObsoleteNullClaim } from "../../../src/data/legacy/null-claims.js";
+import { ownersIn } from "../../../src/data/query/claims.js";
+import type { OpResult } from "../../../src/data/query/exec.js";
+import type { Document } from "../../../src/data/query/query.js";
+import type { Position } from "../../../src/data/table/table.js";
 import type { Outcome } from "../call.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";

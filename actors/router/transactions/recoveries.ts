@@ -3,10 +3,10 @@
 //   outcome or delivering it to those rows. Otherwise each repetition would add load to a participant that is slow.
 // - A delivery in progress does not delay the recovery of other rows or other transactions.
 
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import { isFields } from "../../../src/kernel/fields.js";
-import { rejected } from "../../../src/kernel/rejected.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import { isFields } from "../../../src/base/kernel/fields.js";
+import { rejected } from "../../../src/base/kernel/rejected.js";
 import {
   decodeRowRef,
   decodeRowRefs,
@@ -14,7 +14,7 @@ import {
   mayBeIndex,
   type RowRef,
   type TransactionId,
-} from "../../../src/query/phase.js";
+} from "../../../src/data/query/phase.js";
 import type { Services } from "../services.js";
 import { type Participants, rowName } from "./parts.js";
 import { broadcastOutcome, finish, type Release, verdictOf } from "./resolve.js";

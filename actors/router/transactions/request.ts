@@ -1,13 +1,13 @@
 // The state that a coordinator keeps for a request and for each attempt to commit it.
 
-import type { Bytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import type { Fault } from "../../../src/kernel/fault.js";
-import { invariant } from "../../../src/kernel/invariant.js";
-import type { TableRange, TableStep } from "../../../src/query/decode-transaction.js";
-import type { IdempotencyKey, Receipts, TransactionId } from "../../../src/query/phase.js";
-import type { Position } from "../../../src/table/table.js";
+import type { Bytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import type { Fault } from "../../../src/base/kernel/fault.js";
+import { invariant } from "../../../src/base/kernel/invariant.js";
+import type { TableRange, TableStep } from "../../../src/data/query/decode-transaction.js";
+import type { IdempotencyKey, Receipts, TransactionId } from "../../../src/data/query/phase.js";
+import type { Position } from "../../../src/data/table/table.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { Services } from "../services.js";

@@ -2,16 +2,16 @@
 // commits. It is only an aid, because the commit still checks what was read.
 
 import * as z from "zod";
-import { afterBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
-import { each, positionAt, type Target } from "../../../src/query/decode-parts.js";
-import { reservationShape } from "../../../src/query/decode-transaction.js";
-import { newTransactionId } from "../../../src/query/phase.js";
-import { decodeScanBody, rangeShape } from "../../../src/query/range-check.js";
-import { type Fields, once, readFields } from "../../../src/query/request.js";
-import { type FilteredRange, maxHoldMs, maxReservedRanges } from "../../../src/query/reservation-phase.js";
+import { afterBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
+import { each, positionAt, type Target } from "../../../src/data/query/decode-parts.js";
+import { reservationShape } from "../../../src/data/query/decode-transaction.js";
+import { newTransactionId } from "../../../src/data/query/phase.js";
+import { decodeScanBody, rangeShape } from "../../../src/data/query/range-check.js";
+import { type Fields, once, readFields } from "../../../src/data/query/request.js";
+import { type FilteredRange, maxHoldMs, maxReservedRanges } from "../../../src/data/query/reservation-phase.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import { whenUpgraded } from "./begin.js";

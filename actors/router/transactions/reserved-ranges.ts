@@ -1,15 +1,15 @@
-// Reserves ranges at the primaries of their fragments, and confirms and releases them (`src/fragment/reservations.ts`).
+// Reserves ranges at the primaries of their fragments, and confirms and releases them (`src/data/fragment/reservations.ts`).
 // A split, merge or failover ends a reservation. It is not followed: the confirmation fails instead.
 
-import { intersect, sameRange } from "../../../src/fragment/range.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import { type Fault, fault } from "../../../src/kernel/fault.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import { unnamedGroup } from "../../../src/load/group.js";
-import type { RangePhase, TransactionId } from "../../../src/query/phase.js";
-import type { FilteredRange, Grant } from "../../../src/query/reservation-phase.js";
-import type { PositionRange } from "../../../src/table/table.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../../src/base/kernel/fault.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
+import { intersect, sameRange } from "../../../src/data/fragment/range.js";
+import type { RangePhase, TransactionId } from "../../../src/data/query/phase.js";
+import type { FilteredRange, Grant } from "../../../src/data/query/reservation-phase.js";
+import type { PositionRange } from "../../../src/data/table/table.js";
+import { unnamedGroup } from "../../../src/prediction/load/group.js";
 import type { Operation, Outcome } from "../call.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";

@@ -1,8 +1,8 @@
 // Tracks the second-phase messages of transactions whose clients already have their reply. Cleanup messages are
 // deferred and batched, because no request waits for them. A router delivers all of them before it shuts down.
 
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
 import { commitTuning } from "./tuning.js";
 
 export interface ResolutionQueue {

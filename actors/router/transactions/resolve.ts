@@ -6,9 +6,9 @@
 // - A table is drained before it is dropped (`drain.ts`), so a transaction that is undecided afterwards was not
 //   prepared there. An index is dropped without that, but then its vote no longer matters.
 
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import type { Phase, RowRef } from "../../../src/query/phase.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import type { Phase, RowRef } from "../../../src/data/query/phase.js";
 import type { Services } from "../services.js";
 import type { Participants } from "./parts.js";
 import { type Answer, sendPhase, sendPhaseToFragment, type Unlocked } from "./send-phase.js";

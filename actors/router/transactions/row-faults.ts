@@ -1,8 +1,8 @@
 // Adds the step and the row to the errors of transactions.
 
-import { type Fault, fault } from "../../../src/kernel/fault.js";
-import { boundText, keyOfPosition } from "../../../src/table/key.js";
-import type { Position, TableDef } from "../../../src/table/table.js";
+import { type Fault, fault } from "../../../src/base/kernel/fault.js";
+import { boundText, keyOfPosition } from "../../../src/data/table/key.js";
+import type { Position, TableDef } from "../../../src/data/table/table.js";
 import type { Request } from "./request.js";
 
 interface NamedRow {

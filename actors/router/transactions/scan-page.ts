@@ -1,13 +1,13 @@
 // Reads one page of a strong scan on behalf of another request.
 
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import { ok, type Result } from "../../../src/kernel/fault.js";
-import type { Fields } from "../../../src/kernel/fields.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { each, positionAt } from "../../../src/query/decode-parts.js";
-import { checkRangeOp } from "../../../src/query/range-check.js";
-import type { Position } from "../../../src/table/table.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import { ok, type Result } from "../../../src/base/kernel/fault.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { each, positionAt } from "../../../src/data/query/decode-parts.js";
+import { checkRangeOp } from "../../../src/data/query/range-check.js";
+import type { Position } from "../../../src/data/table/table.js";
 import { tableGone } from "../errors.js";
 import { faultIn } from "../faults.js";
 import type { Located, Locations } from "../locations.js";

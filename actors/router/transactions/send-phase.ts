@@ -1,14 +1,14 @@
 // Delivers a phase of a transaction to its rows, wherever splits and merges have put them.
 // These operations belong to no request. They may be given up, because primaries ask again about overdue locks.
 
-import { limits } from "../../../src/config/limits.js";
-import { emptyBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import { type Fault, fault } from "../../../src/kernel/fault.js";
-import { invariant } from "../../../src/kernel/invariant.js";
-import { unnamedGroup } from "../../../src/load/group.js";
-import type { Phase, PhaseReply, RowRef } from "../../../src/query/phase.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { emptyBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../../src/base/kernel/fault.js";
+import { invariant } from "../../../src/base/kernel/invariant.js";
+import type { Phase, PhaseReply, RowRef } from "../../../src/data/query/phase.js";
+import { unnamedGroup } from "../../../src/prediction/load/group.js";
 import type { Operation, Outcome } from "../call.js";
 import type { Located } from "../locations.js";
 import type { Services } from "../services.js";

@@ -2,28 +2,28 @@
 //   1. A strong scan finds candidates.
 //   2. Their primaries hand out the first free one, so that concurrent requests choose different rows.
 //   3. A transaction writes that row if it still matches and has the same order value, and remembers the request id at
-//      the anchor (`src/query/update-first.ts`). Only this step matters for correctness.
+//      the anchor (`src/data/query/update-first.ts`). Only this step matters for correctness.
 // The reply is null only after a scan that found no matching row at all.
 
-import { receiptsFor } from "../../../src/fragment/receipts.js";
-import { digestOf } from "../../../src/fragment/request-digest.js";
-import { type Bytes, byteText, emptyBytes } from "../../../src/kernel/bytes.js";
-import type { Context } from "../../../src/kernel/context.js";
-import { type Effects, none } from "../../../src/kernel/effect.js";
-import { type Fault, fault } from "../../../src/kernel/fault.js";
-import { pack } from "../../../src/kernel/msgpack.js";
-import { pathText } from "../../../src/query/path.js";
+import { credentialOf } from "../../../src/api/tenant/credential.js";
+import { type Bytes, byteText, emptyBytes } from "../../../src/base/kernel/bytes.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { type Effects, none } from "../../../src/base/kernel/effect.js";
+import { type Fault, fault } from "../../../src/base/kernel/fault.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import { receiptsFor } from "../../../src/data/fragment/receipts.js";
+import { digestOf } from "../../../src/data/fragment/request-digest.js";
+import { pathText } from "../../../src/data/query/path.js";
 import {
   type IdempotencyKey,
   newTransactionId,
   type Phase,
   type Receipts,
   type TransactionId,
-} from "../../../src/query/phase.js";
-import type { WriteStep } from "../../../src/query/query.js";
-import { candidateConditions, decodeUpdateFirst, type UpdateFirst } from "../../../src/query/update-first.js";
-import type { Position } from "../../../src/table/table.js";
-import { credentialOf } from "../../../src/tenant/credential.js";
+} from "../../../src/data/query/phase.js";
+import type { WriteStep } from "../../../src/data/query/query.js";
+import { candidateConditions, decodeUpdateFirst, type UpdateFirst } from "../../../src/data/query/update-first.js";
+import type { Position } from "../../../src/data/table/table.js";
 import type { Located } from "../locations.js";
 import { memoryLimitReached, type PendingRequest } from "../request-tracker.js";
 import { rowOf } from "../rows.js";

@@ -2,8 +2,8 @@
 // - Rows are today's ranges. Before a split, the rows of all pieces show the load of the whole fragment.
 // - The size of the result does not depend on the number of fragments.
 
-import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import type { TableDef } from "../../../src/table/table.js";
+import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
+import type { TableDef } from "../../../src/data/table/table.js";
 import type { PlanAction, PlanInfo, ReshapeInfo } from "../../client/index.js";
 import type { FragmentHistory } from "../../monitoring/collector/fragment-history.js";
 import { actionText } from "../../monitoring/messages/plan.js";

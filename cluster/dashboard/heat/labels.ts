@@ -1,9 +1,9 @@
 // Names a key range for people: by its first key, or in a hash table by its share of the hash space.
 
-import { widthOf } from "../../../src/load/inherit.js";
-import { boundText, keyOfPosition } from "../../../src/table/key.js";
-import type { Position, TableDef } from "../../../src/table/table.js";
-import { hashBytes, leadingText, tenantAt } from "../../../src/table/tenant.js";
+import { boundText, keyOfPosition } from "../../../src/data/table/key.js";
+import type { Position, TableDef } from "../../../src/data/table/table.js";
+import { hashBytes, leadingText, tenantAt } from "../../../src/data/table/tenant.js";
+import { widthOf } from "../../../src/prediction/load/inherit.js";
 
 const maxLength = 80;
 const start = new Uint8Array(0);

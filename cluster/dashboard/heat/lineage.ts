@@ -1,6 +1,6 @@
 // Finds the fragments that held a key range at an earlier time, because loads are recorded by fragment.
 
-import type { ClusterView } from "../../../src/ledger/view.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
 import type { ReshapeInfo } from "../../client/index.js";
 import type { FragmentHistory } from "../../monitoring/collector/fragment-history.js";
 

@@ -2,9 +2,9 @@
 
 import { faultIn } from "../../../actors/router/faults.js";
 import { clusterTable } from "../../../actors/router/query-subject.js";
-import { type Fields, fieldsOf, isFields } from "../../../src/kernel/fields.js";
-import { isOperation, operationOf } from "../../../src/protocol/operations.js";
-import { toExactJson } from "../../../src/query/json.js";
+import { isOperation, operationOf } from "../../../src/api/protocol/operations.js";
+import { type Fields, fieldsOf, isFields } from "../../../src/base/kernel/fields.js";
+import { toExactJson } from "../../../src/data/query/json.js";
 
 export interface AuditRule {
   ofRequest(body: Fields): Fields;

@@ -8,9 +8,9 @@
 import type { Msg, MsgHdrs } from "nats";
 import { faultIn } from "../../../actors/router/faults.js";
 import { parseSubject } from "../../../actors/router/query-subject.js";
-import { limits } from "../../../src/config/limits.js";
-import { type Fields, fieldsOf } from "../../../src/kernel/fields.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { type Fields, fieldsOf } from "../../../src/base/kernel/fields.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import type { Log } from "../../platform/log.js";
 import { bodyEncodingOf, decodeBody, headersIn } from "../../runtime/body.js";
 import type { Inbox } from "../../runtime/inbox.js";

@@ -5,12 +5,16 @@ import { checkSchemaShape } from "../../../actors/router/queries/check-rows.js";
 import { phantomsShape } from "../../../actors/router/queries/phantoms.js";
 import { previewShape } from "../../../actors/router/transactions/preview.js";
 import { reserveShape } from "../../../actors/router/transactions/reserve.js";
-import { type DataOperationName, dataOperationNames, dataOperations } from "../../../src/protocol/data-operations.js";
-import { transactionShape } from "../../../src/query/decode-transaction.js";
-import { deleteRangeShape } from "../../../src/query/delete-range.js";
-import { shapes } from "../../../src/query/request.js";
-import { updateFirstShape } from "../../../src/query/update-first.js";
-import { updateRangeShape } from "../../../src/query/update-range.js";
+import {
+  type DataOperationName,
+  dataOperationNames,
+  dataOperations,
+} from "../../../src/api/protocol/data-operations.js";
+import { transactionShape } from "../../../src/data/query/decode-transaction.js";
+import { deleteRangeShape } from "../../../src/data/query/delete-range.js";
+import { shapes } from "../../../src/data/query/request.js";
+import { updateFirstShape } from "../../../src/data/query/update-first.js";
+import { updateRangeShape } from "../../../src/data/query/update-range.js";
 
 export interface OperationInfo {
   readonly description: string;

@@ -1,8 +1,8 @@
 // Decoders for moves, incidents, locks and profiles. They tolerate fields and enum values of newer versions.
 
 import * as z from "zod";
-import { incidentSchema } from "../../../src/ledger/event.js";
-import { moveLine as told } from "../../../src/protocol/admin.js";
+import { moveLine as told } from "../../../src/api/protocol/admin.js";
+import { incidentSchema } from "../../../src/control/ledger/event.js";
 
 const count = z.number();
 

@@ -1,9 +1,9 @@
 // Records each fragment's queries per second for the dashboard's heat map, as far back as the planner looks ahead.
 // - Memory is 480 bytes for each fragment that had a request in that period.
 
-import type { Sample } from "../../../src/load/sample.js";
-import { isTenantGroup, tenantName } from "../../../src/load/tenant-group.js";
-import type { FragmentId } from "../../../src/names/subjects.js";
+import type { FragmentId } from "../../../src/base/names/subjects.js";
+import type { Sample } from "../../../src/prediction/load/sample.js";
+import { isTenantGroup, tenantName } from "../../../src/prediction/load/tenant-group.js";
 
 export interface FragmentHistory {
   /** Each sample must be passed once. */

@@ -2,8 +2,8 @@
 // - A host that times out is reported as unresponsive, never with zero values.
 
 import * as z from "zod";
-import type { Result } from "../../../src/kernel/fault.js";
-import { valueOfJson } from "../../../src/kernel/json-text.js";
+import type { Result } from "../../../src/base/kernel/fault.js";
+import { valueOfJson } from "../../../src/base/kernel/json-text.js";
 import type { Connection } from "../../runtime/connection.js";
 
 const count = z.number();

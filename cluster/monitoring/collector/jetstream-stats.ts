@@ -2,7 +2,7 @@
 // - Polls at most once per `jetStreamFreshMs`, through `$JS.API`, which works with any NATS deployment.
 // - If there is no reply, the previous values are kept.
 
-import { type Fields, fieldsOf } from "../../../src/kernel/fields.js";
+import { type Fields, fieldsOf } from "../../../src/base/kernel/fields.js";
 import type { Inbox } from "../../runtime/inbox.js";
 import { callApiLater, numberOf, stringOf } from "../../runtime/jetstream.js";
 import { collectorTuning } from "../tuning.js";

@@ -3,13 +3,13 @@
 // - Without viewers, nothing is polled.
 // - Every request has a timeout, so none blocks the others.
 
-import type { HorizonName } from "../../../src/forecast/horizons.js";
-import { unavailableFragments } from "../../../src/health/cluster.js";
-import type { HealthReport } from "../../../src/health/report.js";
-import { assessHealth } from "../../../src/health/verdict.js";
-import { ok, type Result } from "../../../src/kernel/fault.js";
-import { type FragmentId, type NodeId, partitionOfFragment } from "../../../src/names/subjects.js";
-import type { OperationName } from "../../../src/protocol/operations.js";
+import type { OperationName } from "../../../src/api/protocol/operations.js";
+import { ok, type Result } from "../../../src/base/kernel/fault.js";
+import { type FragmentId, type NodeId, partitionOfFragment } from "../../../src/base/names/subjects.js";
+import { unavailableFragments } from "../../../src/control/health/cluster.js";
+import type { HealthReport } from "../../../src/control/health/report.js";
+import { assessHealth } from "../../../src/control/health/verdict.js";
+import type { HorizonName } from "../../../src/prediction/forecast/horizons.js";
 import type { Boundary } from "../../platform/boundary.js";
 import { askCluster } from "../../runtime/ask-cluster.js";
 import { type Connection, openConnection } from "../../runtime/connection.js";

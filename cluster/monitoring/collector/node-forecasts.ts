@@ -4,8 +4,16 @@
 
 import { setImmediate as turn } from "node:timers/promises";
 import { type CachedForecast, createForecastCache, pathsOf } from "../../../actors/forecaster/forecast-cache.js";
-import { limits } from "../../../src/config/limits.js";
-import { type HorizonName, horizonNames, horizonSteps } from "../../../src/forecast/horizons.js";
+import type {
+  DayNews,
+  ForecasterState,
+  ForecastNews,
+  RecordNews,
+  TotalNews,
+} from "../../../src/api/protocol/forecast.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { type FragmentId, type NodeId, partitionOfFragment } from "../../../src/base/names/subjects.js";
+import { type HorizonName, horizonNames, horizonSteps } from "../../../src/prediction/forecast/horizons.js";
 import {
   addPaths,
   emptySum,
@@ -13,10 +21,14 @@ import {
   maxQuantiles,
   type PathSum,
   sumQuantiles,
-} from "../../../src/forecast/paths.js";
-import { highIndex, lowIndex, medianIndex, quantileCount, quantileLevels } from "../../../src/forecast/quantiles.js";
-import { type FragmentId, type NodeId, partitionOfFragment } from "../../../src/names/subjects.js";
-import type { DayNews, ForecasterState, ForecastNews, RecordNews, TotalNews } from "../../../src/protocol/forecast.js";
+} from "../../../src/prediction/forecast/paths.js";
+import {
+  highIndex,
+  lowIndex,
+  medianIndex,
+  quantileCount,
+  quantileLevels,
+} from "../../../src/prediction/forecast/quantiles.js";
 import { collectorTuning } from "../tuning.js";
 
 /** Median and 90 % interval of each step, and quantiles of the peak. */

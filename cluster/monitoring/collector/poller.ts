@@ -3,12 +3,12 @@
 // - Ledger data is fetched again only when the ledger has advanced.
 
 import type { z } from "zod";
-import type { StorageOutlook } from "../../../src/health/report.js";
-import { type Fields, isFields } from "../../../src/kernel/fields.js";
-import type { ClusterView, NodeView } from "../../../src/ledger/view.js";
-import { type QuotaLine, quotaLine } from "../../../src/protocol/admin.js";
-import { decodeLocations, type LocationPage, viewOfPages } from "../../../src/protocol/location-codec.js";
-import type { OperationName } from "../../../src/protocol/operations.js";
+import { type QuotaLine, quotaLine } from "../../../src/api/protocol/admin.js";
+import { decodeLocations, type LocationPage, viewOfPages } from "../../../src/api/protocol/location-codec.js";
+import type { OperationName } from "../../../src/api/protocol/operations.js";
+import { type Fields, isFields } from "../../../src/base/kernel/fields.js";
+import type { StorageOutlook } from "../../../src/control/health/report.js";
+import type { ClusterView, NodeView } from "../../../src/control/ledger/view.js";
 import { type NatsStatus, natsStatusSchema } from "../../nats-server/status.js";
 import { askCluster, nodesAnswer } from "../../runtime/ask-cluster.js";
 import type { Inbox } from "../../runtime/inbox.js";

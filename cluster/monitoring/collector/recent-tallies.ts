@@ -1,7 +1,7 @@
 // Throughput, latency and errors of each table over the last minute.
 // - Memory is bounded: a fixed number of time buckets, each holding only the tables queried in it.
 
-import { serviceBoundsMs, type TableTally } from "../../../src/load/tally.js";
+import { serviceBoundsMs, type TableTally } from "../../../src/prediction/load/tally.js";
 
 export interface RecentTableStats {
   readonly partition: number;

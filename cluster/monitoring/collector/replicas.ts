@@ -2,9 +2,9 @@
 // - Nodes report changes, and their full state at a leader's request. A full report removes dropped replicas.
 // - Until then the cluster view takes precedence: a replica that has moved away is not counted.
 
-import type { NodeCapacity } from "../../../src/load/capacity.js";
-import { type FragmentId, type NodeId, partitionOfFragment } from "../../../src/names/subjects.js";
-import type { Heartbeat, Renewal, ReplicaStatus } from "../../../src/protocol/control.js";
+import type { Heartbeat, Renewal, ReplicaStatus } from "../../../src/api/protocol/control.js";
+import { type FragmentId, type NodeId, partitionOfFragment } from "../../../src/base/names/subjects.js";
+import type { NodeCapacity } from "../../../src/prediction/load/capacity.js";
 
 export interface NodeStatus {
   heardAtMs: number;

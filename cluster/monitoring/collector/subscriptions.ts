@@ -3,13 +3,13 @@
 // - Damaged and undecodable messages are counted and skipped.
 
 import type { Msg } from "nats";
-import type { Result } from "../../../src/kernel/fault.js";
-import { unpack } from "../../../src/kernel/msgpack.js";
-import { decodeSample, type Sample } from "../../../src/load/sample.js";
-import { subjects } from "../../../src/names/subjects.js";
-import { decodeHeartbeat, type Heartbeat, isRenewal, type Renewal } from "../../../src/protocol/control.js";
-import type { ForecastNews } from "../../../src/protocol/forecast.js";
-import { decodeNews } from "../../../src/protocol/forecast-codec.js";
+import { decodeHeartbeat, type Heartbeat, isRenewal, type Renewal } from "../../../src/api/protocol/control.js";
+import type { ForecastNews } from "../../../src/api/protocol/forecast.js";
+import { decodeNews } from "../../../src/api/protocol/forecast-codec.js";
+import type { Result } from "../../../src/base/kernel/fault.js";
+import { unpack } from "../../../src/base/kernel/msgpack.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { decodeSample, type Sample } from "../../../src/prediction/load/sample.js";
 import { isDamaged } from "../../runtime/checksum.js";
 import type { Connection } from "../../runtime/connection.js";
 

@@ -2,9 +2,9 @@
 // - Duplicate samples are counted once.
 // - Memory is bounded: an hour of buckets per node, and only recently queried fragments.
 
-import type { NodeLoad, Sample } from "../../../src/load/sample.js";
-import { endings, serviceBoundsMs, type TableTally } from "../../../src/load/tally.js";
-import type { FragmentId, NodeId } from "../../../src/names/subjects.js";
+import type { FragmentId, NodeId } from "../../../src/base/names/subjects.js";
+import type { NodeLoad, Sample } from "../../../src/prediction/load/sample.js";
+import { endings, serviceBoundsMs, type TableTally } from "../../../src/prediction/load/tally.js";
 import { collectorTuning } from "../tuning.js";
 import { createRecentTallies, type RecentTableStats } from "./recent-tallies.js";
 

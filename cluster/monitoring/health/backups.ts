@@ -1,9 +1,9 @@
 // Health checks of continuous backups, from the reports that the cluster keeps even after a backup's process has died.
 
 import * as z from "zod";
-import type { Immutable } from "../../../src/kernel/immutable.js";
-import { backupProgress, isRestorable } from "../../../src/ledger/backup-reports.js";
-import { formatDuration } from "../../../src/text/duration.js";
+import type { Immutable } from "../../../src/base/kernel/immutable.js";
+import { formatDuration } from "../../../src/base/text/duration.js";
+import { backupProgress, isRestorable } from "../../../src/control/ledger/backup-reports.js";
 import { thresholds } from "../tuning.js";
 import type { Check } from "./checks.js";
 

@@ -1,7 +1,7 @@
 // The health checks of `foreshard doctor` and the dashboard: pure functions that return a finding and a remedy.
 // - A check without data reports `unknown`, never `well`.
 
-import { fieldsOf } from "../../../src/kernel/fields.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
 import type {
   ExpectedOverload,
   ForecasterInfo,

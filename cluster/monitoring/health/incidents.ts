@@ -1,6 +1,6 @@
 // Checks for open incidents, and for recent ones that deserve a look.
 
-import { isOpen } from "../../../src/ledger/incidents.js";
+import { isOpen } from "../../../src/control/ledger/incidents.js";
 import type { IncidentInfo } from "../../client/index.js";
 import { type Check, check } from "./check-result.js";
 

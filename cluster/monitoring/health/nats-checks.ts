@@ -1,6 +1,6 @@
 // Health checks of the NATS servers: version, durability, account limits, availability and balance.
 
-import type { NatsLoad } from "../../../src/nats/balancer.js";
+import type { NatsLoad } from "../../../src/control/nats/balancer.js";
 import { compareVersions, installAdvice, isOutdated, recommendedVersion } from "../../nats-server/server-version.js";
 import type { NatsStatus } from "../../nats-server/status.js";
 import { thresholds } from "../tuning.js";

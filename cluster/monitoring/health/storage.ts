@@ -1,8 +1,8 @@
 // The health check of the storage forecast.
 
 import * as z from "zod";
-import type { StorageOutlook } from "../../../src/health/report.js";
-import { sizeText, storageRemedy, storageSummary } from "../../../src/storage/texts.js";
+import type { StorageOutlook } from "../../../src/control/health/report.js";
+import { sizeText, storageRemedy, storageSummary } from "../../../src/control/storage/texts.js";
 import { type Check, check } from "./check-result.js";
 
 export const storageOutlookSchema: z.ZodType<StorageOutlook> = z.object({

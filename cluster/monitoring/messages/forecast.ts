@@ -1,11 +1,11 @@
 // Describes a forecast in prose: current load, expected load, time of the peak, and when it will become reliable.
 
-import { defaultPolicy } from "../../../src/config/policy.js";
-import { horizonSteps } from "../../../src/forecast/horizons.js";
-import { peakTenantText } from "../../../src/forecast/peak-tenant.js";
-import { everyGroup } from "../../../src/forecast/profile.js";
-import { highIndex, lowIndex, medianIndex } from "../../../src/forecast/quantiles.js";
-import { formatDuration } from "../../../src/text/duration.js";
+import { defaultPolicy } from "../../../src/base/config/policy.js";
+import { formatDuration } from "../../../src/base/text/duration.js";
+import { horizonSteps } from "../../../src/prediction/forecast/horizons.js";
+import { peakTenantText } from "../../../src/prediction/forecast/peak-tenant.js";
+import { everyGroup } from "../../../src/prediction/forecast/profile.js";
+import { highIndex, lowIndex, medianIndex } from "../../../src/prediction/forecast/quantiles.js";
 import type { ForecastResult } from "../../client/forecasts.js";
 import type { PlanInfo } from "../../client/index.js";
 import { eventSentences, timeOfDay } from "./plan.js";

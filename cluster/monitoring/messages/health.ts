@@ -1,8 +1,8 @@
 // Formats the health report for the dashboard and the command line.
 
-import type { ExpectedOverload, HealthVerdict, LogCoverage, NodeHealth } from "../../../src/health/report.js";
-import { diskText } from "../../../src/health/texts.js";
-import { formatDuration } from "../../../src/text/duration.js";
+import { formatDuration } from "../../../src/base/text/duration.js";
+import type { ExpectedOverload, HealthVerdict, LogCoverage, NodeHealth } from "../../../src/control/health/report.js";
+import { diskText } from "../../../src/control/health/texts.js";
 import type { PlanInfo } from "../../client/index.js";
 import { planSentences } from "./plan.js";
 

@@ -1,6 +1,6 @@
 // The table of NATS servers, shared by `foreshard top` and the page.
 
-import type { ServerLoad } from "../../../src/nats/load.js";
+import type { ServerLoad } from "../../../src/control/nats/load.js";
 
 const MiB = 1024 * 1024;
 

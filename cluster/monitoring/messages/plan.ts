@@ -1,8 +1,8 @@
 // Describes the planner's actions, their timing, reasons and results, for the page and the command line.
 // - Times of day are UTC; the page converts them to local time.
 
-import { formatDuration } from "../../../src/text/duration.js";
-import { formatMoment, timeOfDay } from "../../../src/text/moment.js";
+import { formatDuration } from "../../../src/base/text/duration.js";
+import { formatMoment, timeOfDay } from "../../../src/base/text/moment.js";
 import type { AnnouncedEvent, MoveInfo, PlanAction, PlanInfo } from "../../client/index.js";
 
 export { timeOfDay };

@@ -1,8 +1,8 @@
 // Metrics of nodes, tables, replicas, leaders, leases, moves and incidents.
 
-import { isOpen } from "../../../src/ledger/incidents.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { wantedReplicas } from "../../../src/placement/repair.js";
+import { isOpen } from "../../../src/control/ledger/incidents.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { wantedReplicas } from "../../../src/control/placement/repair.js";
 import type { ClusterMonitor } from "../collector/monitor.js";
 import { currentTarget } from "../collector/node-target.js";
 import type { MetricSet } from "./metric-set.js";

@@ -1,7 +1,7 @@
 // Metrics of forecast load, forecast accuracy, overload risk and forecaster state.
 
-import { horizonNames } from "../../../src/forecast/horizons.js";
-import { quantileLevels } from "../../../src/forecast/quantiles.js";
+import { horizonNames } from "../../../src/prediction/forecast/horizons.js";
+import { quantileLevels } from "../../../src/prediction/forecast/quantiles.js";
 import type { ClusterMonitor } from "../collector/monitor.js";
 import type { MetricSet } from "./metric-set.js";
 import type { TableNames } from "./tables.js";

@@ -1,7 +1,7 @@
 // Metrics of the health verdict, and of each node's capacity and pressure.
 
-import { bottlenecks } from "../../../src/health/report.js";
-import { isTroubled } from "../../../src/health/verdict.js";
+import { bottlenecks } from "../../../src/control/health/report.js";
+import { isTroubled } from "../../../src/control/health/verdict.js";
 import type { ClusterMonitor } from "../collector/monitor.js";
 import type { MetricSet } from "./metric-set.js";
 

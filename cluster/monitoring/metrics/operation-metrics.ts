@@ -1,7 +1,7 @@
 // Rate, error and duration metrics: by table and operation at nodes, by operation at routers, and by node.
 
-import { loadKinds } from "../../../src/load/kinds.js";
-import { endings, serviceBoundsMs } from "../../../src/load/tally.js";
+import { loadKinds } from "../../../src/prediction/load/kinds.js";
+import { endings, serviceBoundsMs } from "../../../src/prediction/load/tally.js";
 import type { ClusterMonitor } from "../collector/monitor.js";
 import type { TableCount } from "../collector/traffic.js";
 import type { MetricSet } from "./metric-set.js";

@@ -1,6 +1,6 @@
 // Metrics of disk space and its forecast.
 
-import { dayMs, storageTuning } from "../../../src/storage/tuning.js";
+import { dayMs, storageTuning } from "../../../src/control/storage/tuning.js";
 import type { StatePoller } from "../collector/poller.js";
 import type { MetricSet } from "./metric-set.js";
 

@@ -5,8 +5,8 @@
 import type { Attributes } from "@opentelemetry/api";
 import type { Msg } from "nats";
 import { faultIn } from "../../../actors/router/faults.js";
-import type { ReplyTo } from "../../../src/kernel/effect.js";
-import { faultCodeAt, operationAt } from "../../../src/protocol/exec-inspection.js";
+import { faultCodeAt, operationAt } from "../../../src/api/protocol/exec-inspection.js";
+import type { ReplyTo } from "../../../src/base/kernel/effect.js";
 import type { Incoming } from "../incoming.js";
 import { contextIn, operationContextsIn } from "./headers.js";
 import type { Tracing, Visit } from "./tracing.js";

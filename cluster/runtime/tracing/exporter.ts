@@ -5,7 +5,7 @@
 
 import type { TracerProvider } from "@opentelemetry/api";
 import type { SpanExporter } from "@opentelemetry/sdk-trace-base";
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
 import type { Log } from "../../platform/log.js";
 
 export interface Exporter {

@@ -5,8 +5,8 @@
 
 import type { SpanContext } from "@opentelemetry/api";
 import { Match, type MsgHdrs } from "nats";
-import { limits } from "../../../src/config/limits.js";
-import type { OnBehalf } from "../../../src/kernel/effect.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { OnBehalf } from "../../../src/base/kernel/effect.js";
 import { type HeaderLines, headerLine } from "../header-lines.js";
 import { readTraceparent } from "./traceparent.js";
 

@@ -15,7 +15,7 @@ import {
   type TracerProvider,
   trace,
 } from "@opentelemetry/api";
-import { isName } from "../../../src/names/subjects.js";
+import { isName } from "../../../src/base/names/subjects.js";
 import { packageVersion } from "../../platform/version.js";
 import { writeTraceparent } from "./traceparent.js";
 

@@ -1,8 +1,8 @@
 // Task handler of a Piscina thread. Runs a job by name and returns a result; it never throws.
 
 import { move, transferableSymbol, valueSymbol } from "piscina";
-import { fail, type Result } from "../../../src/kernel/fault.js";
-import type { Hash } from "../../../src/kernel/hash.js";
+import { fail, type Result } from "../../../src/base/kernel/fault.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
 import { loadHash } from "../../platform/hash.js";
 import { jobs, storeJobs } from "./jobs.js";
 import { type StoreToRead, withStoreSnapshot } from "./store-reader.js";

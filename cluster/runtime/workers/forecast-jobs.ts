@@ -5,13 +5,13 @@ import * as z from "zod";
 import type { GatherInput } from "../../../actors/forecaster/curves.js";
 import type { FitOutput } from "../../../actors/forecaster/fits.js";
 import type { PoolOutput } from "../../../actors/forecaster/priors.js";
-import { poolColdStarts } from "../../../src/forecast/cold-start.js";
-import { createRanks, type RankRing } from "../../../src/forecast/ranks.js";
-import { fitSeries, rebuildSeries } from "../../../src/forecast/rebuild.js";
-import { type PackedSeries, packSeries, unpackSeries } from "../../../src/forecast/series.js";
-import type { SeriesState } from "../../../src/forecast/series-state.js";
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
-import { gatherCurves, type LoadCurves } from "../../../src/load/curves.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
+import { poolColdStarts } from "../../../src/prediction/forecast/cold-start.js";
+import { createRanks, type RankRing } from "../../../src/prediction/forecast/ranks.js";
+import { fitSeries, rebuildSeries } from "../../../src/prediction/forecast/rebuild.js";
+import { type PackedSeries, packSeries, unpackSeries } from "../../../src/prediction/forecast/series.js";
+import type { SeriesState } from "../../../src/prediction/forecast/series-state.js";
+import { gatherCurves, type LoadCurves } from "../../../src/prediction/load/curves.js";
 
 const buffer = z.instanceof(ArrayBuffer);
 const shape = z

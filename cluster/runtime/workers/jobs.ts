@@ -1,13 +1,13 @@
 // The table of jobs that worker threads can run. A job is a pure function of its input.
 // - A job decodes its own input and returns faults as values, because errors lose their fields between threads.
 
-import { type ChunksRequest, chunksJob, readChunks } from "../../../src/fragment/chunk-reader.js";
-import { type DigestRequest, digestJob, digestTree } from "../../../src/fragment/digest.js";
-import type { Store } from "../../../src/fragment/store.js";
-import { indexingSteps, prepareIndexes } from "../../../src/indexes/entries.js";
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
-import { isFields } from "../../../src/kernel/fields.js";
-import type { Hash } from "../../../src/kernel/hash.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
+import { isFields } from "../../../src/base/kernel/fields.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import { type ChunksRequest, chunksJob, readChunks } from "../../../src/data/fragment/chunk-reader.js";
+import { type DigestRequest, digestJob, digestTree } from "../../../src/data/fragment/digest.js";
+import type { Store } from "../../../src/data/fragment/store.js";
+import { indexingSteps, prepareIndexes } from "../../../src/data/indexes/entries.js";
 import { writeChecksum } from "../../store/checksum.js";
 import type { ReadPurpose } from "./store-reader.js";
 

@@ -9,7 +9,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { MessageChannel } from "node:worker_threads";
 import type { Piscina } from "piscina";
-import { type Fault, fault, isFaultCode } from "../../../src/kernel/fault.js";
+import { type Fault, fault, isFaultCode } from "../../../src/base/kernel/fault.js";
 import { closeAddonGate, createAddonGate } from "../../platform/addon-gate.js";
 import { textOrEmpty } from "../../platform/control-groups.js";
 import { cpuLimitReader } from "../../platform/cpu-quota.js";

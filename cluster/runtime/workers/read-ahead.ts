@@ -1,7 +1,7 @@
 // Loads the pages ahead of a worker thread's scan, many at a time and within the node's background I/O budget.
 
 import { readSync } from "node:fs";
-import { afterBytes, type Bytes } from "../../../src/kernel/bytes.js";
+import { afterBytes, type Bytes } from "../../../src/base/kernel/bytes.js";
 import { advise } from "../../platform/page-cache.js";
 import type { IoBudget } from "../../store/io.js";
 import type { Run } from "../../store/lmdb-page.js";

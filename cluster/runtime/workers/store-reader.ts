@@ -4,9 +4,9 @@
 import { join } from "node:path";
 import type { MessagePort } from "node:worker_threads";
 import { open, type Transaction } from "lmdb";
-import type { Store } from "../../../src/fragment/store.js";
-import type { Bytes } from "../../../src/kernel/bytes.js";
-import type { Result } from "../../../src/kernel/fault.js";
+import type { Bytes } from "../../../src/base/kernel/bytes.js";
+import type { Result } from "../../../src/base/kernel/fault.js";
+import type { Store } from "../../../src/data/fragment/store.js";
 import { Blocks } from "../../store/blocks.js";
 import { bufferOf } from "../../store/checksum.js";
 import { type Disk, lentEntry } from "../../store/disk.js";

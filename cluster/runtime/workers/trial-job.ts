@@ -2,9 +2,9 @@
 // - It runs at the lowest priority and skips policies once its time budget is spent.
 
 import { tryPolicies } from "../../../actors/backtest/policy-trial.js";
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
-import type { Hash } from "../../../src/kernel/hash.js";
-import type { PolicyTrial, PolicyTrialInput } from "../../../src/plan/policy-choice.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import type { PolicyTrial, PolicyTrialInput } from "../../../src/control/plan/policy-choice.js";
 import { lowerThreadPriority } from "../../platform/thread-priority.js";
 
 /** The maximum nice value. */

@@ -1,9 +1,9 @@
 // Reads the audit stream in pages, newest first.
 
-import { fail, ok } from "../../../src/kernel/fault.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { streams } from "../../../src/names/subjects.js";
-import type { BodyOf } from "../../../src/protocol/operations.js";
+import type { BodyOf } from "../../../src/api/protocol/operations.js";
+import { fail, ok } from "../../../src/base/kernel/fault.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { streams } from "../../../src/base/names/subjects.js";
 import type { Inbox } from "../../runtime/inbox.js";
 import { callApiLater, jsErrors, numberOf, stringOf } from "../../runtime/jetstream.js";
 import type { SupervisorAnswer } from "./service.js";

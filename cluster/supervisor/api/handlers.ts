@@ -1,7 +1,7 @@
 // Assembles the handlers of the supervisor service.
 
-import { ok } from "../../../src/kernel/fault.js";
-import type { NatsLoad } from "../../../src/nats/balancer.js";
+import { ok } from "../../../src/base/kernel/fault.js";
+import type { NatsLoad } from "../../../src/control/nats/balancer.js";
 import type { Publications } from "../../changes/publications.js";
 import type { Logins } from "../../logins/logins.js";
 import type { EngineAccess } from "../../nats-server/access.js";

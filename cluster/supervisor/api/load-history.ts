@@ -1,10 +1,10 @@
 // Reads and extends the stream of roll-ups for backups. Roll-ups travel as base64.
 
-import type { AppendOutcome } from "../../../src/kernel/effect.js";
-import { fail, ok } from "../../../src/kernel/fault.js";
-import { decodeRollup, rollupPageBytes } from "../../../src/load/rollup.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
-import type { BodyOf } from "../../../src/protocol/operations.js";
+import type { BodyOf } from "../../../src/api/protocol/operations.js";
+import type { AppendOutcome } from "../../../src/base/kernel/effect.js";
+import { fail, ok } from "../../../src/base/kernel/fault.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import { decodeRollup, rollupPageBytes } from "../../../src/prediction/load/rollup.js";
 import type { Inbox } from "../../runtime/inbox.js";
 import { createLogStreams } from "../../runtime/log.js";
 import { readMessage, readStreamState } from "../../runtime/stream-reads.js";

@@ -1,8 +1,8 @@
 // Passes a `resize` request to the supervisor of the machine that it names.
 
 import { faultIn } from "../../../actors/router/faults.js";
-import { fail, ok } from "../../../src/kernel/fault.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
+import { fail, ok } from "../../../src/base/kernel/fault.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
 import { inventoryQuestion, type SurveyPorts, survey } from "../peers/survey.js";
 import type { Resizing } from "../resizing.js";
 import type { SupervisorHandlers } from "./service.js";

@@ -3,11 +3,11 @@
 //   choosing a supervisor that is frozen. The router uses the first reply.
 // - Authorisation relies on the NATS permissions for `foreshard.query._cluster.<op>`.
 
-import { limits } from "../../../src/config/limits.js";
-import { fail, type Result } from "../../../src/kernel/fault.js";
-import { type Fields, fieldsOf } from "../../../src/kernel/fields.js";
-import { subjects } from "../../../src/names/subjects.js";
-import { type BodyOf, decodeBody, isAt, isOperation, type OperationsAt } from "../../../src/protocol/operations.js";
+import { type BodyOf, decodeBody, isAt, isOperation, type OperationsAt } from "../../../src/api/protocol/operations.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { fail, type Result } from "../../../src/base/kernel/fault.js";
+import { type Fields, fieldsOf } from "../../../src/base/kernel/fields.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import type { Log } from "../../platform/log.js";
 import type { Connection } from "../../runtime/connection.js";
 import { openInbox } from "../../runtime/inbox.js";

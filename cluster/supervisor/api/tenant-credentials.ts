@@ -1,9 +1,9 @@
 // Issues tenant credentials. Nothing is stored: the password proves the user name, which holds the claims.
 
 import { randomBytes } from "node:crypto";
-import { limits } from "../../../src/config/limits.js";
-import { fail, ok } from "../../../src/kernel/fault.js";
-import { type TenantCredential, tenantSubjects, tenantUserOf } from "../../../src/tenant/credential.js";
+import { type TenantCredential, tenantSubjects, tenantUserOf } from "../../../src/api/tenant/credential.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { fail, ok } from "../../../src/base/kernel/fault.js";
 import type { TenantLogin } from "../../client/tenant-credentials.js";
 import type { Logins } from "../../logins/logins.js";
 import { revocationOf } from "../../logins/tenants.js";

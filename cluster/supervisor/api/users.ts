@@ -1,8 +1,8 @@
 // The supervisor's operations on users and exported logins.
 // A password is disclosed only once, in the reply to the request that generated it.
 
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
-import type { userOperations } from "../../../src/protocol/user-operations.js";
+import type { userOperations } from "../../../src/api/protocol/user-operations.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
 import {
   type Directory,
   findUser,

@@ -1,6 +1,6 @@
 // Connects to the accounts that have streams, as users that may copy them.
 
-import type { Result } from "../../../src/kernel/fault.js";
+import type { Result } from "../../../src/base/kernel/fault.js";
 import type { EngineAccess } from "../../nats-server/access.js";
 import { loadCredentials } from "../../nats-server/credentials.js";
 import { replicateStreams } from "../../nats-server/stream-transfer.js";

@@ -4,8 +4,8 @@
 
 import { rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
-import type { BodyOf } from "../../../src/protocol/operations.js";
+import type { BodyOf } from "../../../src/api/protocol/operations.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
 import type { GrowthPlan, GrowthState } from "../../client/growth.js";
 import type { EngineAccess } from "../../nats-server/access.js";
 import { loadCredentials, writePrivate } from "../../nats-server/credentials.js";

@@ -4,10 +4,10 @@ import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
-import { reservedUsers } from "../../../src/names/users.js";
-import { readJson } from "../../../src/text/json.js";
-import { type Parsed, parsed, parseError } from "../../../src/text/parsed.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
+import { reservedUsers } from "../../../src/base/names/users.js";
+import { readJson } from "../../../src/base/text/json.js";
+import { type Parsed, parsed, parseError } from "../../../src/base/text/parsed.js";
 import { userCredentials } from "../../nats-server/credentials.js";
 import { layoutSchema, networkSchema } from "../../nats-server/layout.js";
 

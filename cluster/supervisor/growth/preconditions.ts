@@ -3,9 +3,9 @@
 import { createHash, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
-import { protocolVersion } from "../../../src/config/versions.js";
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
-import type { BodyOf } from "../../../src/protocol/operations.js";
+import type { BodyOf } from "../../../src/api/protocol/operations.js";
+import { protocolVersion } from "../../../src/base/config/versions.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
 import { serverFolder } from "../../nats-server/disks.js";
 import { type Layout, localServersOf } from "../../nats-server/layout.js";
 import { parseMachines } from "../../nats-server/machines.js";

@@ -3,7 +3,7 @@
 
 import { RequestStrategy } from "nats";
 import * as z from "zod";
-import { valueOfJson } from "../../../src/kernel/json-text.js";
+import { valueOfJson } from "../../../src/base/kernel/json-text.js";
 import type { EngineAccess } from "../../nats-server/access.js";
 import { monitorOf } from "../../nats-server/credentials.js";
 import { systemApi } from "../../nats-server/roles.js";

@@ -1,8 +1,8 @@
 // Reads where the cluster's replicas and streams are, and judges whether it would survive the loss of a server.
 
 import * as z from "zod";
-import { baseClusterVersion } from "../../../src/config/versions.js";
-import { type Fields, fieldsOf } from "../../../src/kernel/fields.js";
+import { baseClusterVersion } from "../../../src/base/config/versions.js";
+import { type Fields, fieldsOf } from "../../../src/base/kernel/fields.js";
 import { severalServers } from "../../nats-server/access.js";
 import type { Layout } from "../../nats-server/layout.js";
 import { placementOf } from "../../nats-server/stream-list.js";

@@ -6,7 +6,7 @@
 
 import { randomBytes } from "node:crypto";
 import { createInbox, type Msg } from "nats";
-import { valueOfJson } from "../../../src/kernel/json-text.js";
+import { valueOfJson } from "../../../src/base/kernel/json-text.js";
 import type { Connection } from "../../runtime/connection.js";
 
 export interface Peers {

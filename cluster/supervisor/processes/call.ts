@@ -1,6 +1,6 @@
 // Adds a timeout to calls into another thread or process, since comlink's promises may never settle once it has exited.
 
-import { fail, type Result } from "../../../src/kernel/fault.js";
+import { fail, type Result } from "../../../src/base/kernel/fault.js";
 
 /** Returns the result of `call`, or a fault if `timeoutMs` elapses or `ended` resolves first. */
 export async function bounded<T>(

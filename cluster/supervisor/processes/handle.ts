@@ -1,6 +1,6 @@
 // The interface through which the supervisor controls a host in a thread or process.
 
-import type { Result } from "../../../src/kernel/fault.js";
+import type { Result } from "../../../src/base/kernel/fault.js";
 
 /** Host configuration and statistics are plain data. */
 export type HostSpecData = object;

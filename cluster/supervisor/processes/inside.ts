@@ -1,7 +1,7 @@
 // The host's side of a handle: starts one host in this thread or process, and reports when it fails.
 
 import { expose } from "comlink";
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
 import { load } from "../../platform/entry-file.js";
 import { endpointOf, type MessageChannelEnd } from "./endpoint.js";
 import type { HostModule, HostSpecData, HostStats, RunningHost } from "./handle.js";

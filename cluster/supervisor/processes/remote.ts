@@ -3,7 +3,7 @@
 // - A host is killed only after its grace period.
 
 import { type Remote, releaseProxy, wrap } from "comlink";
-import { ok } from "../../../src/kernel/fault.js";
+import { ok } from "../../../src/base/kernel/fault.js";
 import { bounded } from "./call.js";
 import { endpointOf, type MessageChannelEnd } from "./endpoint.js";
 import type { HostHandle } from "./handle.js";

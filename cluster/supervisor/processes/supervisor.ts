@@ -4,7 +4,7 @@
 // - A host that keeps crashing is reported and no longer restarted.
 // - No host is left after `stop`.
 
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
 import type { Log } from "../../platform/log.js";
 import { RestartBudget, restartRules } from "../../platform/restart-budget.js";
 import type { HostHandle, HostSpecData, HostStats, OpenHost } from "./handle.js";

@@ -7,7 +7,7 @@
 // - Fewer than three nats-servers are not restarted, because requests would fail meanwhile.
 
 import { randomBytes } from "node:crypto";
-import { fail, ok, type Result } from "../../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
 import type { RestartState } from "../../client/cluster-types.js";
 import { type Inventory, machineText } from "../../monitoring/health/machine-status.js";
 import { severalServers } from "../../nats-server/access.js";

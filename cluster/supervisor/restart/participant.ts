@@ -5,7 +5,7 @@
 // - A restart whose coordinator stays silent counts as failed.
 
 import * as z from "zod";
-import type { Result } from "../../../src/kernel/fault.js";
+import type { Result } from "../../../src/base/kernel/fault.js";
 import type { RestartState } from "../../client/cluster-types.js";
 import { machineText } from "../../monitoring/health/machine-status.js";
 import type { Peers } from "../peers/peers.js";

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { tryPolicies } from "../../../actors/backtest/policy-trial.js";
-import { defaultPolicy } from "../../../src/config/policy.js";
-import { gatherCurves } from "../../../src/load/curves.js";
-import type { PolicyTrialInput } from "../../../src/plan/policy-choice.js";
+import { defaultPolicy } from "../../../src/base/config/policy.js";
+import type { PolicyTrialInput } from "../../../src/control/plan/policy-choice.js";
+import { gatherCurves } from "../../../src/prediction/load/curves.js";
 import { testHash } from "../../hash.js";
 
 const slotMs = 300_000;

@@ -3,8 +3,8 @@
 import { createDemand } from "../../../actors/backtest/demand.js";
 import { oracleForecasts, recordForecasts } from "../../../actors/backtest/recorded-forecasts.js";
 import { runBacktest } from "../../../actors/backtest/run.js";
-import { decodePolicy, type Policy } from "../../../src/config/policy.js";
-import type { Hash } from "../../../src/kernel/hash.js";
+import { decodePolicy, type Policy } from "../../../src/base/config/policy.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
 import type { SyntheticLoad } from "./synthetic-loads.js";
 
 export interface PolicyResult {

@@ -9,7 +9,7 @@ import {
 } from "../../../actors/backtest/recorded-forecasts.js";
 import { type RunShape, runBacktest } from "../../../actors/backtest/run.js";
 import type { Outcome } from "../../../actors/backtest/score.js";
-import { decodePolicy, type Policy } from "../../../src/config/policy.js";
+import { decodePolicy, type Policy } from "../../../src/base/config/policy.js";
 import { testHash } from "../../hash.js";
 
 const hourMs = 3_600_000;

@@ -3,7 +3,7 @@
 // The kind and seed determine the load, as well as the slot length, utilisation, node count, sizes and replica count.
 
 import type { Series } from "../../../actors/backtest/demand.js";
-import { type Random, seededRandom } from "../../../src/kernel/random.js";
+import { type Random, seededRandom } from "../../../src/base/kernel/random.js";
 
 export interface SyntheticLoad {
   readonly name: string;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { heirsOf, inheritedHistory } from "../../../actors/forecaster/ancestry.js";
-import type { PastReshape } from "../../../src/ledger/reshape.js";
+import type { PastReshape } from "../../../src/control/ledger/reshape.js";
 
 const gap = Number.NaN;
 

@@ -1,10 +1,10 @@
 // Forecasts of a tenant whose load is announced, and whose fragment is cut into many pieces.
 
 import assert from "node:assert/strict";
-import type { Profile } from "../../../src/forecast/profile.js";
-import { emptyBytes } from "../../../src/kernel/bytes.js";
-import { packSample } from "../../../src/load/sample.js";
-import { positionAt } from "../../../src/query/decode-parts.js";
+import { emptyBytes } from "../../../src/base/kernel/bytes.js";
+import { positionAt } from "../../../src/data/query/decode-parts.js";
+import type { Profile } from "../../../src/prediction/forecast/profile.js";
+import { packSample } from "../../../src/prediction/load/sample.js";
 import { testHash } from "../../hash.js";
 import { type Answer, Ensemble } from "./ensemble.js";
 

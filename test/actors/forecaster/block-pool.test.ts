@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { BlockPool } from "../../../actors/forecaster/block-pool.js";
 import { readOutput } from "../../../actors/forecaster/fits.js";
 import { fitTuning } from "../../../actors/forecaster/tuning.js";
-import { horizonsOf } from "../../../src/forecast/horizons.js";
-import { createSeries, createSeriesIn, seriesBytes } from "../../../src/forecast/series.js";
-import { hashRange } from "../../../src/table/key.js";
+import { hashRange } from "../../../src/data/table/key.js";
+import { horizonsOf } from "../../../src/prediction/forecast/horizons.js";
+import { createSeries, createSeriesIn, seriesBytes } from "../../../src/prediction/forecast/series.js";
 import { Ensemble, intervalMs } from "./ensemble.js";
 
 const minuteMs = 60_000;

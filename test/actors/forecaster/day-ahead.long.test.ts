@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createForecastCache } from "../../../actors/forecaster/forecast-cache.js";
 import { buildDayLoads } from "../../../actors/leader/planner/day-loads.js";
-import { decodeNews } from "../../../src/protocol/forecast-codec.js";
+import { decodeNews } from "../../../src/api/protocol/forecast-codec.js";
 import { Ensemble } from "./ensemble.js";
 
 /** With a sample every second. */

@@ -1,11 +1,11 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import fc from "fast-check";
 import { createMembers } from "../../../actors/forecaster/members.js";
-import { limits } from "../../../src/config/limits.js";
-import { pack } from "../../../src/kernel/msgpack.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import { joinCurves, type LoadCurves } from "../../../src/load/curves.js";
-import { packSample } from "../../../src/load/sample.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { joinCurves, type LoadCurves } from "../../../src/prediction/load/curves.js";
+import { packSample } from "../../../src/prediction/load/sample.js";
 import { testHash } from "../../hash.js";
 import { Ensemble, threadDied } from "./ensemble.js";
 

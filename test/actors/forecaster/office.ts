@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { accuracyProblem } from "../../../actors/leader/planner/load-forecast.js";
-import { defaultPolicy } from "../../../src/config/policy.js";
-import { highIndex, lowIndex, medianIndex, quantileCount } from "../../../src/forecast/quantiles.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import { packSample } from "../../../src/load/sample.js";
-import type { SeriesNews, TotalNews } from "../../../src/protocol/forecast.js";
+import type { SeriesNews, TotalNews } from "../../../src/api/protocol/forecast.js";
+import { defaultPolicy } from "../../../src/base/config/policy.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { highIndex, lowIndex, medianIndex, quantileCount } from "../../../src/prediction/forecast/quantiles.js";
+import { packSample } from "../../../src/prediction/load/sample.js";
 import { Ensemble } from "./ensemble.js";
 
 export const slotMs = 300_000;

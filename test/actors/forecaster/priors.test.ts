@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { type PoolInput, priorFor, pumpPools } from "../../../actors/forecaster/priors.js";
 import type { Entry, ForecasterState } from "../../../actors/forecaster/state.js";
-import { createSeries, observe } from "../../../src/forecast/series.js";
-import type { Context } from "../../../src/kernel/context.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import { createSeries, observe } from "../../../src/prediction/forecast/series.js";
 
 /** A mature series of table 1 with a constant load. */
 function entryOf(fragment: number, group: string, load: number): Entry {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { BlockPool } from "../../../actors/forecaster/block-pool.js";
 import { onComputed, pump, type RebuildInput } from "../../../actors/forecaster/fits.js";
 import type { ForecasterState } from "../../../actors/forecaster/state.js";
-import type { Context } from "../../../src/kernel/context.js";
+import type { Context } from "../../../src/base/kernel/context.js";
 import { threadDied } from "./ensemble.js";
 
 const context = { nowMs: 0, wallMs: 0 } as Context;

@@ -1,9 +1,9 @@
 // Roll-ups at 30 nodes: a restart from eight weeks of them, and their size.
 
 import assert from "node:assert/strict";
-import type { LogRecord } from "../../../src/kernel/effect.js";
-import { decodeRollup } from "../../../src/load/rollup.js";
-import { packSample } from "../../../src/load/sample.js";
+import type { LogRecord } from "../../../src/base/kernel/effect.js";
+import { decodeRollup } from "../../../src/prediction/load/rollup.js";
+import { packSample } from "../../../src/prediction/load/sample.js";
 import { must } from "../../results.js";
 import { assertNear, dayMs, hourMs, Office, officeLoad, slotMs, stepOf } from "./office.js";
 

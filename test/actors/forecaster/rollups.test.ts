@@ -1,10 +1,10 @@
 // Roll-ups of the load history: what is written, and what a restarted forecaster makes of it.
 
 import assert from "node:assert/strict";
-import { horizonsOf } from "../../../src/forecast/horizons.js";
-import type { Slot } from "../../../src/load/aggregator.js";
-import { createPast } from "../../../src/load/past.js";
-import { RolledPast } from "../../../src/load/rolled-past.js";
+import { horizonsOf } from "../../../src/prediction/forecast/horizons.js";
+import type { Slot } from "../../../src/prediction/load/aggregator.js";
+import { createPast } from "../../../src/prediction/load/past.js";
+import { RolledPast } from "../../../src/prediction/load/rolled-past.js";
 import {
   codeAt,
   decodeRollup,
@@ -14,9 +14,9 @@ import {
   rateOfCode,
   rollUp,
   rollupsKept,
-} from "../../../src/load/rollup.js";
-import { packSample } from "../../../src/load/sample.js";
-import { tenantGroup } from "../../../src/load/tenant-group.js";
+} from "../../../src/prediction/load/rollup.js";
+import { packSample } from "../../../src/prediction/load/sample.js";
+import { tenantGroup } from "../../../src/prediction/load/tenant-group.js";
 import { must } from "../../results.js";
 import type { Ensemble } from "./ensemble.js";
 import { assertNear, dayMs, hourMs, Office, slotMs, startMs, stepOf } from "./office.js";

@@ -1,7 +1,7 @@
 // The forecaster follows the calendar in the ledger.
 
 import assert from "node:assert/strict";
-import { calendarOf } from "../../../src/calendar/days.js";
+import { calendarOf } from "../../../src/prediction/calendar/days.js";
 import { assertNear, dayMs, hourMs, Office, officeLoad, startMs, stepOf } from "./office.js";
 
 const dateOf = (day: number): string => new Date(startMs + day * dayMs).toISOString().slice(0, 10);

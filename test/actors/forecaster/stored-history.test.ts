@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { storedKeys } from "../../../actors/forecaster/stored-history.js";
-import { createPast } from "../../../src/load/past.js";
+import { createPast } from "../../../src/prediction/load/past.js";
 
 describe("the series restored from history", () => {
   it("include a split's child only for groups that were seen before the split", () => {

@@ -1,10 +1,10 @@
 // Tests the forecast of the total load, which autoscaling uses.
 
 import assert from "node:assert/strict";
-import { decodePolicy, type Policy } from "../../../src/config/policy.js";
-import { quantileCount } from "../../../src/forecast/quantiles.js";
-import type { TotalNews } from "../../../src/protocol/forecast.js";
-import { decodeNews } from "../../../src/protocol/forecast-codec.js";
+import type { TotalNews } from "../../../src/api/protocol/forecast.js";
+import { decodeNews } from "../../../src/api/protocol/forecast-codec.js";
+import { decodePolicy, type Policy } from "../../../src/base/config/policy.js";
+import { quantileCount } from "../../../src/prediction/forecast/quantiles.js";
 import { Ensemble } from "./ensemble.js";
 
 const median = 3;

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { withMeasuredMoveTimes } from "../../../actors/leader/planner/copy-times.js";
 import { measuredFillTime } from "../../../actors/leader/scaling/fill-time.js";
-import { defaultPolicy } from "../../../src/config/policy.js";
-import type { PastMove } from "../../../src/ledger/move.js";
+import { defaultPolicy } from "../../../src/base/config/policy.js";
+import type { PastMove } from "../../../src/control/ledger/move.js";
 
 const mib = 1024 * 1024;
 

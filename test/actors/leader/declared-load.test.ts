@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import type { PlanInfo } from "../../../cluster/client/index.js";
-import type { Profile } from "../../../src/forecast/profile.js";
+import type { Profile } from "../../../src/prediction/forecast/profile.js";
 import { createTable, Sim } from "./world.js";
 
 const minuteMs = 60_000;

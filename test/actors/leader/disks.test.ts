@@ -1,10 +1,10 @@
 // Tests capacity, health and scaling with real capacity meters on modelled disks, and the handling of stalls.
 
 import assert from "node:assert/strict";
-import type { HealthReport } from "../../../src/health/report.js";
-import { createCapacityMeter, type NodeCapacity } from "../../../src/load/capacity.js";
-import { diskCapacityOf, utilizationOf, withDiskCapacity } from "../../../src/load/capacity-report.js";
-import type { AdminRequest } from "../../../src/protocol/admin-codec.js";
+import type { AdminRequest } from "../../../src/api/protocol/admin-codec.js";
+import type { HealthReport } from "../../../src/control/health/report.js";
+import { createCapacityMeter, type NodeCapacity } from "../../../src/prediction/load/capacity.js";
+import { diskCapacityOf, utilizationOf, withDiskCapacity } from "../../../src/prediction/load/capacity-report.js";
 import { cluster } from "./measured-cluster.js";
 import type { Sim } from "./world.js";
 

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { createLeader, type LeaderMessage } from "../../../actors/leader.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import { decodeLeaseRecord } from "../../../src/ledger/lease-record.js";
-import { streams } from "../../../src/names/subjects.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { streams } from "../../../src/base/names/subjects.js";
+import { decodeLeaseRecord } from "../../../src/control/ledger/lease-record.js";
 import { testHash } from "../../hash.js";
 import { createTable, Sim, timing } from "./world.js";
 

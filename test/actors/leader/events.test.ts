@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { limits } from "../../../src/config/limits.js";
-import type { Profile } from "../../../src/forecast/profile.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Profile } from "../../../src/prediction/forecast/profile.js";
 import { Sim } from "./world.js";
 
 const dayMs = 86_400_000;

@@ -1,11 +1,11 @@
 // Failover in a simulated cluster of real actors: between leaders with different lease lengths, and off a stalled disk.
 
 import assert from "node:assert/strict";
-import { defaultTiming } from "../../../src/config/limits.js";
-import { defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
-import { type Fields, fieldsOf } from "../../../src/kernel/fields.js";
-import { pack } from "../../../src/kernel/msgpack.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { defaultTiming } from "../../../src/base/config/limits.js";
+import { type Fields, fieldsOf } from "../../../src/base/kernel/fields.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { defaultCopyBounds } from "../../../src/data/fragment/copy-rate.js";
 import { testHash } from "../../hash.js";
 import { realCast } from "../../sim/actors.js";
 import type { Shape } from "../../sim/cast.js";

@@ -1,7 +1,7 @@
 // Tests that planned handovers wait for the successor's cache, but not for long.
 
 import assert from "node:assert/strict";
-import { subjects } from "../../../src/names/subjects.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import { cluster } from "./measured-cluster.js";
 import { createTable, Sim } from "./world.js";
 

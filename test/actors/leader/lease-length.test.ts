@@ -1,8 +1,8 @@
 // Tests that no node is declared down while it holds a lease (I7), whatever lengths the control hosts are given.
 
 import assert from "node:assert/strict";
-import { seededRandom } from "../../../src/kernel/random.js";
-import { decodeSnapshot, encodeSnapshot } from "../../../src/ledger/snapshot.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { decodeSnapshot, encodeSnapshot } from "../../../src/control/ledger/snapshot.js";
 import { type ScriptedNode, Sim, timing } from "./world.js";
 
 function isDown(sim: Sim, { id }: ScriptedNode): boolean {

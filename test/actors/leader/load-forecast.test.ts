@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { createForecastCache } from "../../../actors/forecaster/forecast-cache.js";
 import { buildLoadForecast, type LoadForecast, stepsAt } from "../../../actors/leader/planner/load-forecast.js";
-import { decodePolicy, defaultPolicy } from "../../../src/config/policy.js";
-import { horizonSteps } from "../../../src/forecast/horizons.js";
-import type { Profile } from "../../../src/forecast/profile.js";
-import { quantileCount, quantileLevels } from "../../../src/forecast/quantiles.js";
-import { quietForecaster, type SeriesNews } from "../../../src/protocol/forecast.js";
-import { goodRecord } from "../../src/forecast/records.js";
+import { quietForecaster, type SeriesNews } from "../../../src/api/protocol/forecast.js";
+import { decodePolicy, defaultPolicy } from "../../../src/base/config/policy.js";
+import { horizonSteps } from "../../../src/prediction/forecast/horizons.js";
+import type { Profile } from "../../../src/prediction/forecast/profile.js";
+import { quantileCount, quantileLevels } from "../../../src/prediction/forecast/quantiles.js";
+import { goodRecord } from "../../src/prediction/forecast/records.js";
 
 const slotMs = 10_000;
 const wallMs = 1_000 * slotMs;

@@ -3,15 +3,15 @@
 import assert from "node:assert/strict";
 import type { Sessions } from "../../../actors/leader/sessions.js";
 import { createTrimmer, type Trimmer } from "../../../actors/leader/trim.js";
-import { defaultTiming } from "../../../src/config/limits.js";
-import type { LogCoverage } from "../../../src/health/report.js";
-import type { Effect, WorldMessage } from "../../../src/kernel/effect.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import { countingTickets } from "../../../src/kernel/tickets.js";
-import { emptyView } from "../../../src/ledger/fold.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import { streams } from "../../../src/names/subjects.js";
-import type { Retention } from "../../../src/options/value-types.js";
+import type { Retention } from "../../../src/api/options/value-types.js";
+import { defaultTiming } from "../../../src/base/config/limits.js";
+import type { Effect, WorldMessage } from "../../../src/base/kernel/effect.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { countingTickets } from "../../../src/base/kernel/tickets.js";
+import { streams } from "../../../src/base/names/subjects.js";
+import type { LogCoverage } from "../../../src/control/health/report.js";
+import { emptyView } from "../../../src/control/ledger/fold.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
 
 const replicas: FragmentView["replicas"] = [{ node: "n1", state: "ready" }];
 const fragment = (id: number) => ({ id, group: id, primary: "n1", activatedEpoch: 1, replicas }) as FragmentView;

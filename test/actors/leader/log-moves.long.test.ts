@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { decodeRecord } from "../../../src/fragment/record.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import { emptyView, fold } from "../../../src/ledger/fold.js";
-import { decodeLedgerRecord, encodeLedgerRecord } from "../../../src/ledger/record.js";
-import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import { maxSegment } from "../../../src/names/log-segments.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
+import { maxSegment } from "../../../src/base/names/log-segments.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { emptyView, fold } from "../../../src/control/ledger/fold.js";
+import { decodeLedgerRecord, encodeLedgerRecord } from "../../../src/control/ledger/record.js";
+import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
+import { decodeRecord } from "../../../src/data/fragment/record.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
 import type { Seat } from "../../sim/world.js";

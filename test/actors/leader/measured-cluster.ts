@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import type { PlanInfo } from "../../../cluster/client/index.js";
-import type { Pressure } from "../../../src/load/pressure.js";
+import type { Pressure } from "../../../src/prediction/load/pressure.js";
 import { createTable, Sim } from "./world.js";
 
 const workPerCore = 1000;

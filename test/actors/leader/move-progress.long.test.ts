@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import type { MoveInfo } from "../../../cluster/client/index.js";
 import { resizeLines } from "../../../scripts/cli/move-lines.js";
-import type { ReplicaStatus } from "../../../src/protocol/control.js";
+import type { ReplicaStatus } from "../../../src/api/protocol/control.js";
 import { createTable, Sim } from "./world.js";
 
 const mib = 1024 * 1024;

@@ -2,11 +2,11 @@
 // cancellation, rollback and invalid requests.
 
 import assert from "node:assert/strict";
-import type { MovePhase, Strategy } from "../../../src/ledger/move.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import type { AdminAnswer, MoveLine } from "../../../src/protocol/admin.js";
-import type { AdminRequest } from "../../../src/protocol/admin-codec.js";
-import type { ReplicaStatus } from "../../../src/protocol/control.js";
+import type { AdminAnswer, MoveLine } from "../../../src/api/protocol/admin.js";
+import type { AdminRequest } from "../../../src/api/protocol/admin-codec.js";
+import type { ReplicaStatus } from "../../../src/api/protocol/control.js";
+import type { MovePhase, Strategy } from "../../../src/control/ledger/move.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
 import { createTable, type ScriptedNode, Sim, timing } from "./world.js";
 
 interface Stage {

@@ -2,9 +2,9 @@
 // commands.
 
 import assert from "node:assert/strict";
-import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
-import type { HeartbeatAnswer } from "../../../src/protocol/control.js";
+import type { HeartbeatAnswer } from "../../../src/api/protocol/control.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
 import { createTable, type ScriptedNode, Sim, timing } from "./world.js";
 
 /** Two candidates and nodes n1…n`nodes`, all up, with one table. */

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { maxOpenStallsPerKind, stalledAfterMs } from "../../../actors/leader/open-incidents.js";
-import { type Incident, isOpen } from "../../../src/ledger/incidents.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { type Incident, isOpen } from "../../../src/control/ledger/incidents.js";
 import { createTable, Sim } from "./world.js";
 
 const stallMs = stalledAfterMs.copyStalled + 3000;

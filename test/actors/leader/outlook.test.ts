@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import type { HealthReport, PlanInfo } from "../../../cluster/client/index.js";
-import type { AdminRequest } from "../../../src/protocol/admin-codec.js";
+import type { AdminRequest } from "../../../src/api/protocol/admin-codec.js";
 import { createTable, Sim } from "./world.js";
 
 const minuteMs = 60_000;

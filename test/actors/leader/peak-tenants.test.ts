@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { horizonSteps } from "../../../src/forecast/horizons.js";
-import { quantileCount } from "../../../src/forecast/quantiles.js";
-import { pathCount } from "../../../src/forecast/ranks.js";
-import { subjects } from "../../../src/names/subjects.js";
-import type { AdminRequest } from "../../../src/protocol/admin-codec.js";
-import { quietForecaster } from "../../../src/protocol/forecast.js";
-import { encodeNews } from "../../../src/protocol/forecast-codec.js";
-import { goodRecord } from "../../src/forecast/records.js";
+import type { AdminRequest } from "../../../src/api/protocol/admin-codec.js";
+import { quietForecaster } from "../../../src/api/protocol/forecast.js";
+import { encodeNews } from "../../../src/api/protocol/forecast-codec.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { horizonSteps } from "../../../src/prediction/forecast/horizons.js";
+import { quantileCount } from "../../../src/prediction/forecast/quantiles.js";
+import { pathCount } from "../../../src/prediction/forecast/ranks.js";
+import { goodRecord } from "../../src/prediction/forecast/records.js";
 import { createTable, Sim } from "./world.js";
 
 const slotMs = 10_000;

@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import type { PlanInfo } from "../../../cluster/client/index.js";
-import type { PolicyChange } from "../../../src/config/policy-change.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
-import type { PolicyTrialInput } from "../../../src/plan/policy-choice.js";
-import { quietForecaster } from "../../../src/protocol/forecast.js";
-import { encodeNews } from "../../../src/protocol/forecast-codec.js";
+import { quietForecaster } from "../../../src/api/protocol/forecast.js";
+import { encodeNews } from "../../../src/api/protocol/forecast-codec.js";
+import type { PolicyChange } from "../../../src/base/config/policy-change.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import type { PolicyTrialInput } from "../../../src/control/plan/policy-choice.js";
 import { createTable, type Job, Sim } from "./world.js";
 
 /** So short that a day of slots passes in three seconds. */

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { answerQuotas, noQuotas } from "../../../actors/leader/quotas.js";
 import type { LeaderState } from "../../../actors/leader/state.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import { emptyView, fold } from "../../../src/ledger/fold.js";
-import { layoutOf } from "../../../src/ledger/layout.js";
-import { quotaEvents } from "../../../src/legacy/ledger-texts.js";
-import type { Heartbeat } from "../../../src/protocol/control.js";
+import type { Heartbeat } from "../../../src/api/protocol/control.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { emptyView, fold } from "../../../src/control/ledger/fold.js";
+import { layoutOf } from "../../../src/control/ledger/layout.js";
+import { quotaEvents } from "../../../src/data/legacy/ledger-texts.js";
 
 const nodes = ["n1", "n2"];
 const events: readonly LedgerEvent[] = [

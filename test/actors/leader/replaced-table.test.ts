@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { versionOf } from "../../../src/fragment/record.js";
-import { firstLsnOf, versionAfterBackup, withDropped } from "../../../src/ledger/first-lsn.js";
-import { emptyView } from "../../../src/ledger/fold.js";
-import { tableNamed } from "../../../src/ledger/lookup.js";
-import { decodeSnapshot, encodeSnapshot } from "../../../src/ledger/snapshot.js";
+import { firstLsnOf, versionAfterBackup, withDropped } from "../../../src/control/ledger/first-lsn.js";
+import { emptyView } from "../../../src/control/ledger/fold.js";
+import { tableNamed } from "../../../src/control/ledger/lookup.js";
+import { decodeSnapshot, encodeSnapshot } from "../../../src/control/ledger/snapshot.js";
+import { versionOf } from "../../../src/data/fragment/record.js";
 import { must } from "../../results.js";
 import { createTable, Sim } from "./world.js";
 

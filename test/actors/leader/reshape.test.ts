@@ -1,7 +1,7 @@
 // Tests the leader's part in splits and merges: validation, and the ledger events after the primaries report.
 
 import assert from "node:assert/strict";
-import type { AdminAnswer } from "../../../src/protocol/admin.js";
+import type { AdminAnswer } from "../../../src/api/protocol/admin.js";
 import { createTable, Sim } from "./world.js";
 
 const hash = new Uint8Array(8).fill(7);

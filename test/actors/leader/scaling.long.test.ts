@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import type { PlanInfo } from "../../../cluster/client/index.js";
-import { daySlots, horizonSteps } from "../../../src/forecast/horizons.js";
-import { quantileCount } from "../../../src/forecast/quantiles.js";
-import { subjects } from "../../../src/names/subjects.js";
-import { quietForecaster } from "../../../src/protocol/forecast.js";
-import { encodeNews } from "../../../src/protocol/forecast-codec.js";
-import { goodRecord } from "../../src/forecast/records.js";
-import { saturated } from "../../src/health/nodes.js";
+import { quietForecaster } from "../../../src/api/protocol/forecast.js";
+import { encodeNews } from "../../../src/api/protocol/forecast-codec.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { daySlots, horizonSteps } from "../../../src/prediction/forecast/horizons.js";
+import { quantileCount } from "../../../src/prediction/forecast/quantiles.js";
+import { saturated } from "../../src/control/health/nodes.js";
+import { goodRecord } from "../../src/prediction/forecast/records.js";
 import { createTable, Sim } from "./world.js";
 
 const slotMs = 2000;

@@ -1,10 +1,10 @@
 // Storage planning in a simulated cluster whose disks can fill.
 
 import assert from "node:assert/strict";
-import { limits } from "../../../src/config/limits.js";
-import { defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
-import type { StorageOutlook } from "../../../src/health/report.js";
-import type { Fields } from "../../../src/kernel/fields.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
+import type { StorageOutlook } from "../../../src/control/health/report.js";
+import { defaultCopyBounds } from "../../../src/data/fragment/copy-rate.js";
 import { override } from "../../sim/combined/virtual-time.js";
 import { storedBytes } from "../../sim/disk.js";
 import { NodeStarter } from "../../sim/node-starter.js";

@@ -1,7 +1,7 @@
 // Tests that the leader creates log streams as nodes are added, and assigns fragments only to those that exist.
 
 import assert from "node:assert/strict";
-import { streams } from "../../../src/names/subjects.js";
+import { streams } from "../../../src/base/names/subjects.js";
 import { createTable, Sim } from "./world.js";
 
 function clusterOf(nodes: number, prepare: (sim: Sim) => void = () => undefined): Sim {

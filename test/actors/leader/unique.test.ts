@@ -2,7 +2,7 @@
 // every primary has finished its backfill.
 
 import assert from "node:assert/strict";
-import { decodeLocations, encodeLocations } from "../../../src/protocol/location-codec.js";
+import { decodeLocations, encodeLocations } from "../../../src/api/protocol/location-codec.js";
 import { must } from "../../results.js";
 import { createTable, Sim } from "./world.js";
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { createUnusedStreams } from "../../../actors/leader/unused-streams.js";
-import type { Effects, StreamState } from "../../../src/kernel/effect.js";
-import { countingTickets } from "../../../src/kernel/tickets.js";
-import { emptyView } from "../../../src/ledger/fold.js";
-import type { LogHistory } from "../../../src/ledger/log-history.js";
-import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import { streams } from "../../../src/names/subjects.js";
+import type { Effects, StreamState } from "../../../src/base/kernel/effect.js";
+import { countingTickets } from "../../../src/base/kernel/tickets.js";
+import { streams } from "../../../src/base/names/subjects.js";
+import { emptyView } from "../../../src/control/ledger/fold.js";
+import type { LogHistory } from "../../../src/control/ledger/log-history.js";
+import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
 
 const group = 3;
 const stream: StreamState = { firstSeq: 1, lastSeq: 500, messages: 500, bytes: 50_000, created: "a" };

@@ -1,13 +1,13 @@
 // The cluster version: when it is raised, what is stored before and after, and recovery from a crash during the raise.
 
 import assert from "node:assert/strict";
-import { protocolVersion } from "../../../src/config/versions.js";
-import { encodeLedgerRecord } from "../../../src/ledger/record.js";
-import { decodeSnapshot, encodeSnapshot } from "../../../src/ledger/snapshot.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
-import type { VersionStatus } from "../../../src/protocol/admin.js";
-import type { AdminRequest } from "../../../src/protocol/admin-codec.js";
+import type { VersionStatus } from "../../../src/api/protocol/admin.js";
+import type { AdminRequest } from "../../../src/api/protocol/admin-codec.js";
+import { protocolVersion } from "../../../src/base/config/versions.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import { encodeLedgerRecord } from "../../../src/control/ledger/record.js";
+import { decodeSnapshot, encodeSnapshot } from "../../../src/control/ledger/snapshot.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
 import { must } from "../../results.js";
 import { createTable, Sim } from "./world.js";
 

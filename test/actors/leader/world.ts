@@ -2,8 +2,12 @@
 // kernel. A host can be paused (its messages queue while time passes), killed, or partitioned from the streams.
 
 import { createLeader } from "../../../actors/leader.js";
-import type { Timing } from "../../../src/config/limits.js";
-import { protocolVersion } from "../../../src/config/versions.js";
+import type { AdminAnswer } from "../../../src/api/protocol/admin.js";
+import type { AdminRequest } from "../../../src/api/protocol/admin-codec.js";
+import type { Heartbeat, HeartbeatAnswer, ReplicaStatus } from "../../../src/api/protocol/control.js";
+import type { Verified } from "../../../src/api/protocol/fields.js";
+import type { Timing } from "../../../src/base/config/limits.js";
+import { protocolVersion } from "../../../src/base/config/versions.js";
 import type {
   AppendOutcome,
   LogRecord,
@@ -12,21 +16,17 @@ import type {
   StreamOutcome,
   VersionSurvey,
   WorldMessage,
-} from "../../../src/kernel/effect.js";
-import { Kernel, type Outward, type World } from "../../../src/kernel/kernel.js";
-import { pack, unpack } from "../../../src/kernel/msgpack.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import type { LedgerEvent, LedgerRecord } from "../../../src/ledger/event.js";
-import { emptyView, fold } from "../../../src/ledger/fold.js";
-import { decodeLedgerRecord } from "../../../src/ledger/record.js";
-import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import { legacyIncarnation } from "../../../src/legacy/processes.js";
-import type { NodeCapacity } from "../../../src/load/capacity.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
-import type { AdminAnswer } from "../../../src/protocol/admin.js";
-import type { AdminRequest } from "../../../src/protocol/admin-codec.js";
-import type { Heartbeat, HeartbeatAnswer, ReplicaStatus } from "../../../src/protocol/control.js";
-import type { Verified } from "../../../src/protocol/fields.js";
+} from "../../../src/base/kernel/effect.js";
+import { Kernel, type Outward, type World } from "../../../src/base/kernel/kernel.js";
+import { pack, unpack } from "../../../src/base/kernel/msgpack.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import type { LedgerEvent, LedgerRecord } from "../../../src/control/ledger/event.js";
+import { emptyView, fold } from "../../../src/control/ledger/fold.js";
+import { decodeLedgerRecord } from "../../../src/control/ledger/record.js";
+import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
+import { legacyIncarnation } from "../../../src/data/legacy/processes.js";
+import type { NodeCapacity } from "../../../src/prediction/load/capacity.js";
 import { testHash } from "../../hash.js";
 
 export const timing: Timing = {

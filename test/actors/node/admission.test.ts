@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { admissionTimer } from "../../../actors/node/admission.js";
 import { createNode, type NodeConfig, type NodeMessage } from "../../../actors/node.js";
-import { defaultTiming } from "../../../src/config/limits.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import { subjects } from "../../../src/names/subjects.js";
-import { decodeExecReply, encodeExec } from "../../../src/protocol/exec-codec.js";
-import type { Op } from "../../../src/query/exec.js";
+import { decodeExecReply, encodeExec } from "../../../src/api/protocol/exec-codec.js";
+import { defaultTiming } from "../../../src/base/config/limits.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import type { Op } from "../../../src/data/query/exec.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
 import { end } from "../shard/phases.js";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { CacheWarmer } from "../../../actors/node/cache-warmer.js";
-import type { Store } from "../../../src/fragment/store.js";
-import type { AskOutcome, Effects, StoreRead } from "../../../src/kernel/effect.js";
-import { countingTickets } from "../../../src/kernel/tickets.js";
-import { RecentKeys } from "../../../src/load/recent-keys.js";
-import { subjects } from "../../../src/names/subjects.js";
-import type { Op } from "../../../src/query/exec.js";
+import type { AskOutcome, Effects, StoreRead } from "../../../src/base/kernel/effect.js";
+import { countingTickets } from "../../../src/base/kernel/tickets.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import type { Store } from "../../../src/data/fragment/store.js";
+import type { Op } from "../../../src/data/query/exec.js";
+import { RecentKeys } from "../../../src/prediction/load/recent-keys.js";
 
 const replicas = new Map([[16, { prefix: 1, assignment: { primary: "n1" } }]]);
 const numberOf = (read: StoreRead): number => (read as Uint8Array).at(-1) ?? -1;

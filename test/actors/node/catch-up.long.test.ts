@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { readParked } from "../../../src/fragment/parked.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
-import type { Heartbeat } from "../../../src/protocol/control.js";
+import type { Heartbeat } from "../../../src/api/protocol/control.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { readParked } from "../../../src/data/fragment/parked.js";
 import { testHash } from "../../hash.js";
 import { checkIndexes } from "../../sim/check/indexes.js";
 import { checkReplicas, unsettled } from "../../sim/check/replicas.js";

@@ -1,15 +1,15 @@
 // Trouble in one replica, statistic or disk must not spread to the rest of the cluster.
 
 import assert from "node:assert/strict";
-import { rowKey, tablePrefix } from "../../../src/fragment/layout.js";
-import { decodeRecord, encodeRecord } from "../../../src/fragment/record.js";
-import { emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
-import type { Message } from "../../../src/kernel/context.js";
-import type { LogRecord, Request, WorldMessage } from "../../../src/kernel/effect.js";
-import type { Fault } from "../../../src/kernel/fault.js";
-import { invariant } from "../../../src/kernel/invariant.js";
-import { subjects } from "../../../src/names/subjects.js";
-import type { Heartbeat } from "../../../src/protocol/control.js";
+import type { Heartbeat } from "../../../src/api/protocol/control.js";
+import { emptyBytes, sameBytes } from "../../../src/base/kernel/bytes.js";
+import type { Message } from "../../../src/base/kernel/context.js";
+import type { LogRecord, Request, WorldMessage } from "../../../src/base/kernel/effect.js";
+import type { Fault } from "../../../src/base/kernel/fault.js";
+import { invariant } from "../../../src/base/kernel/invariant.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { rowKey, tablePrefix } from "../../../src/data/fragment/layout.js";
+import { decodeRecord, encodeRecord } from "../../../src/data/fragment/record.js";
 import { testHash } from "../../hash.js";
 import { at } from "../shard/replica-world.js";
 import { nodes, SmallCluster } from "./small-cluster.js";

@@ -2,18 +2,18 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { emptyBytes } from "../../../src/kernel/bytes.js";
-import { subjects } from "../../../src/names/subjects.js";
-import { dataOperationNames, dataOperations } from "../../../src/protocol/data-operations.js";
-import { decodeExecReply, encodeExec } from "../../../src/protocol/exec-codec.js";
-import { operationNames } from "../../../src/protocol/operations.js";
-import { encodeDocument } from "../../../src/query/document.js";
-import type { Op, OpResult } from "../../../src/query/exec.js";
-import { positionOf } from "../../../src/table/key.js";
-import { type TenantCredential, tenantUserOf } from "../../../src/tenant/credential.js";
+import { dataOperationNames, dataOperations } from "../../../src/api/protocol/data-operations.js";
+import { decodeExecReply, encodeExec } from "../../../src/api/protocol/exec-codec.js";
+import { operationNames } from "../../../src/api/protocol/operations.js";
+import { type TenantCredential, tenantUserOf } from "../../../src/api/tenant/credential.js";
+import { emptyBytes } from "../../../src/base/kernel/bytes.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { encodeDocument } from "../../../src/data/query/document.js";
+import type { Op, OpResult } from "../../../src/data/query/exec.js";
+import { positionOf } from "../../../src/data/table/key.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
-import { type Body, requestsOn } from "../../src/tenant/requests.js";
+import { type Body, requestsOn } from "../../src/api/tenant/requests.js";
 import { SmallCluster } from "./small-cluster.js";
 
 const key = { partition: "string", sort: "string" } as const;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { noLease } from "../../../actors/shard/answer.js";
-import type { Request } from "../../../src/kernel/effect.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
-import { decodeExecReply } from "../../../src/protocol/exec-codec.js";
+import { decodeExecReply } from "../../../src/api/protocol/exec-codec.js";
+import type { Request } from "../../../src/base/kernel/effect.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
 import { must } from "../../results.js";
 import { SmallCluster } from "./small-cluster.js";
 

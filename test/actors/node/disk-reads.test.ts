@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { DiskReads } from "../../../actors/node/disk-reads.js";
 import { nodeTuning } from "../../../actors/node/tuning.js";
 import type { Loaded, LoadRequest } from "../../../actors/shard/jobs.js";
-import { limits } from "../../../src/config/limits.js";
-import type { Effects } from "../../../src/kernel/effect.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
 
 const { readsAtOnce } = nodeTuning.diskReads;
 

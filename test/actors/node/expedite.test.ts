@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { defaultVerifyRate } from "../../../actors/node/verify.js";
-import { expeditedForMs } from "../../../src/log/pull-pace.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { expeditedForMs } from "../../../src/replication/log/pull-pace.js";
 import { nodes, SmallCluster } from "./small-cluster.js";
 
 describe("batched log deliveries", () => {

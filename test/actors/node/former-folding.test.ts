@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { formerFoldingFault } from "../../../actors/node/former-folding.js";
-import { heldKeys } from "../../../src/query/claim-keys.js";
-import type { IndexDef } from "../../../src/table/table.js";
-import { tenantKeyChanged } from "../../../src/tenant/planned-key.js";
+import { tenantKeyChanged } from "../../../src/api/tenant/planned-key.js";
+import { heldKeys } from "../../../src/data/query/claim-keys.js";
+import type { IndexDef } from "../../../src/data/table/table.js";
 
 const exact: IndexDef = { id: 1, name: "n", fields: [["n"]], unique: "table", values: "t--n", unicode: true };
 const index: IndexDef = { ...exact, caseInsensitive: true };

@@ -1,10 +1,10 @@
 // Subscriptions to selected subjects, and moves of a fragment's log between streams, in a small simulated cluster.
 
 import assert from "node:assert/strict";
-import { decodeRecord, type FragmentRecord } from "../../../src/fragment/record.js";
-import type { WorldMessage } from "../../../src/kernel/effect.js";
-import { decodeShared, released } from "../../../src/log/shared-message.js";
-import { isLogStream, isSharedLog, streams, subjects } from "../../../src/names/subjects.js";
+import type { WorldMessage } from "../../../src/base/kernel/effect.js";
+import { isLogStream, isSharedLog, streams, subjects } from "../../../src/base/names/subjects.js";
+import { decodeRecord, type FragmentRecord } from "../../../src/data/fragment/record.js";
+import { decodeShared, released } from "../../../src/replication/log/shared-message.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
 import { nodes, SmallCluster } from "./small-cluster.js";

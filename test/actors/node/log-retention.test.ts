@@ -1,8 +1,8 @@
 // What a watch can read after the log has been trimmed, in a small simulated cluster.
 
 import assert from "node:assert/strict";
-import { largestSharedRecordBytes } from "../../../src/log/shared-writer.js";
-import { isLogStream, isSharedLog, subjects } from "../../../src/names/subjects.js";
+import { isLogStream, isSharedLog, subjects } from "../../../src/base/names/subjects.js";
+import { largestSharedRecordBytes } from "../../../src/replication/log/shared-writer.js";
 import { SmallCluster } from "./small-cluster.js";
 
 describe("node: log retention", () => {

@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { noteMixes } from "../../../actors/node/mixes.js";
 import { createSharedState } from "../../../actors/shard/shared-state.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import { emptyView, fold } from "../../../src/ledger/fold.js";
-import { addAnyCopy, addTo, createCounter } from "../../../src/load/counter.js";
-import { isForAnyCopy, kindOf, loadKinds } from "../../../src/load/kinds.js";
-import type { MixMeter } from "../../../src/load/mix.js";
-import type { ReplicaStatus } from "../../../src/protocol/control.js";
-import type { Op } from "../../../src/query/exec.js";
+import type { ReplicaStatus } from "../../../src/api/protocol/control.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { emptyView, fold } from "../../../src/control/ledger/fold.js";
+import type { Op } from "../../../src/data/query/exec.js";
+import { addAnyCopy, addTo, createCounter } from "../../../src/prediction/load/counter.js";
+import { isForAnyCopy, kindOf, loadKinds } from "../../../src/prediction/load/kinds.js";
+import type { MixMeter } from "../../../src/prediction/load/mix.js";
 
 const led = 0;
 const followed = 16;

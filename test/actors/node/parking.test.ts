@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { createNode, type NodeMessage } from "../../../actors/node.js";
-import { defaultTiming, limits } from "../../../src/config/limits.js";
-import { metadataRange, rowKey, rowValue, tablePrefix } from "../../../src/fragment/layout.js";
-import { readParked } from "../../../src/fragment/parked.js";
-import { emptyReplica, metadataWrite } from "../../../src/fragment/replica.js";
-import { readReplica } from "../../../src/fragment/reshape.js";
-import type { Store, StoreEntry } from "../../../src/fragment/store.js";
-import { emptyBytes, toHex } from "../../../src/kernel/bytes.js";
-import type { Actor, Effect, Effects } from "../../../src/kernel/effect.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import { encodeLedgerRecord } from "../../../src/ledger/record.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
-import type { Heartbeat } from "../../../src/protocol/control.js";
+import type { Heartbeat } from "../../../src/api/protocol/control.js";
+import { defaultTiming, limits } from "../../../src/base/config/limits.js";
+import { emptyBytes, toHex } from "../../../src/base/kernel/bytes.js";
+import type { Actor, Effect, Effects } from "../../../src/base/kernel/effect.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { encodeLedgerRecord } from "../../../src/control/ledger/record.js";
+import { metadataRange, rowKey, rowValue, tablePrefix } from "../../../src/data/fragment/layout.js";
+import { readParked } from "../../../src/data/fragment/parked.js";
+import { emptyReplica, metadataWrite } from "../../../src/data/fragment/replica.js";
+import { readReplica } from "../../../src/data/fragment/reshape.js";
+import type { Store, StoreEntry } from "../../../src/data/fragment/store.js";
 import { testHash } from "../../hash.js";
 
 class Disk implements Store {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { defaultVerifyRate } from "../../../actors/node/verify.js";
-import { defaultTiming } from "../../../src/config/limits.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { streams } from "../../../src/names/subjects.js";
+import { defaultTiming } from "../../../src/base/config/limits.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { streams } from "../../../src/base/names/subjects.js";
 import { SmallCluster } from "./small-cluster.js";
 
 describe("heartbeats of an idle node", () => {

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { createNode, type NodeConfig, type NodeMessage } from "../../../actors/node.js";
-import { defaultTiming } from "../../../src/config/limits.js";
-import { metadataKey, rowKey, rowValue } from "../../../src/fragment/layout.js";
-import type { Store } from "../../../src/fragment/store.js";
-import type { Actor, Effect, Effects } from "../../../src/kernel/effect.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import { encodeLedgerRecord } from "../../../src/ledger/record.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
+import { defaultTiming } from "../../../src/base/config/limits.js";
+import type { Actor, Effect, Effects } from "../../../src/base/kernel/effect.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { encodeLedgerRecord } from "../../../src/control/ledger/record.js";
+import { metadataKey, rowKey, rowValue } from "../../../src/data/fragment/layout.js";
+import type { Store } from "../../../src/data/fragment/store.js";
 import { testHash } from "../../hash.js";
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");

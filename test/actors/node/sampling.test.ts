@@ -1,17 +1,17 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { createSampling } from "../../../actors/node/sampling.js";
-import { limits } from "../../../src/config/limits.js";
-import type { Context } from "../../../src/kernel/context.js";
-import type { Effect, Effects } from "../../../src/kernel/effect.js";
-import { pack } from "../../../src/kernel/msgpack.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import { countingTickets } from "../../../src/kernel/tickets.js";
-import { createCapacityMeter } from "../../../src/load/capacity.js";
-import { addTo } from "../../../src/load/counter.js";
-import { type GaugeReading, silentGauges } from "../../../src/load/gauges.js";
-import { unservedKind } from "../../../src/load/kinds.js";
-import { decodeSample, type Sample } from "../../../src/load/sample.js";
-import { estimatedWork } from "../../../src/load/work.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Context } from "../../../src/base/kernel/context.js";
+import type { Effect, Effects } from "../../../src/base/kernel/effect.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { countingTickets } from "../../../src/base/kernel/tickets.js";
+import { createCapacityMeter } from "../../../src/prediction/load/capacity.js";
+import { addTo } from "../../../src/prediction/load/counter.js";
+import { type GaugeReading, silentGauges } from "../../../src/prediction/load/gauges.js";
+import { unservedKind } from "../../../src/prediction/load/kinds.js";
+import { decodeSample, type Sample } from "../../../src/prediction/load/sample.js";
+import { estimatedWork } from "../../../src/prediction/load/work.js";
 
 const epochMs = 1_700_000_000_000;
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { historyFault } from "../../../actors/node/sender-history.js";
 import type { NodeState } from "../../../actors/node/state.js";
-import type { ExecRequest } from "../../../src/query/exec.js";
+import type { ExecRequest } from "../../../src/data/query/exec.js";
 
 describe("a request that was planned with other metadata than the node's", () => {
   const view = { createdMs: 1, seq: 10, histories: [{ id: "first", after: 0 }] };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { ShedDemandMeter } from "../../../actors/node/shed-demand.js";
-import { createCounter } from "../../../src/load/counter.js";
-import type { ExecRequest } from "../../../src/query/exec.js";
+import type { ExecRequest } from "../../../src/data/query/exec.js";
+import { createCounter } from "../../../src/prediction/load/counter.js";
 
 describe("demand shed by senders", () => {
   it("counts as load of the sender's group, within bounds, and names saturated senders for one interval", () => {

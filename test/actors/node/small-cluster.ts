@@ -1,13 +1,13 @@
 // A small simulated cluster without random faults, whose stores and messages a test can interfere with.
 
 import assert from "node:assert/strict";
-import { defaultTiming } from "../../../src/config/limits.js";
-import { defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
-import type { Space, Store } from "../../../src/fragment/store.js";
-import type { Message } from "../../../src/kernel/context.js";
-import type { Actor, Effect, Effects } from "../../../src/kernel/effect.js";
-import { subjects } from "../../../src/names/subjects.js";
-import type { Heartbeat, ReplicaStatus } from "../../../src/protocol/control.js";
+import type { Heartbeat, ReplicaStatus } from "../../../src/api/protocol/control.js";
+import { defaultTiming } from "../../../src/base/config/limits.js";
+import type { Message } from "../../../src/base/kernel/context.js";
+import type { Actor, Effect, Effects } from "../../../src/base/kernel/effect.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { defaultCopyBounds } from "../../../src/data/fragment/copy-rate.js";
+import type { Space, Store } from "../../../src/data/fragment/store.js";
 import { testHash } from "../../hash.js";
 import { realCast } from "../../sim/actors.js";
 import type { Cast, Shape } from "../../sim/cast.js";

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { Surveyor } from "../../../actors/node/surveyor.js";
-import { limits } from "../../../src/config/limits.js";
-import { documentStart, rowKey } from "../../../src/fragment/layout.js";
-import type { Store } from "../../../src/fragment/store.js";
-import { compareBytes } from "../../../src/kernel/bytes.js";
-import type { Request } from "../../../src/kernel/effect.js";
-import { countingTickets } from "../../../src/kernel/tickets.js";
-import { createKeyLoad } from "../../../src/load/keys.js";
-import { decodeSurvey, maxSurveyKeys, type SurveyRequest } from "../../../src/protocol/survey.js";
+import { decodeSurvey, maxSurveyKeys, type SurveyRequest } from "../../../src/api/protocol/survey.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { compareBytes } from "../../../src/base/kernel/bytes.js";
+import type { Request } from "../../../src/base/kernel/effect.js";
+import { countingTickets } from "../../../src/base/kernel/tickets.js";
+import { documentStart, rowKey } from "../../../src/data/fragment/layout.js";
+import type { Store } from "../../../src/data/fragment/store.js";
+import { createKeyLoad } from "../../../src/prediction/load/keys.js";
 
 const [fragment, prefix, rows] = [7, 1, 5000];
 const keyOf = (row: number): Uint8Array => Uint8Array.of(row >> 8, row & 255);

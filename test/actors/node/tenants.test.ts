@@ -3,9 +3,9 @@ import { createAdmissionState } from "../../../actors/node/admission.js";
 import { refuseBeyondRates } from "../../../actors/node/rates.js";
 import type { Sampling } from "../../../actors/node/sampling.js";
 import { tenantCell } from "../../../actors/node/tenants.js";
-import type { Profile } from "../../../src/forecast/profile.js";
-import { addTo, createCounter } from "../../../src/load/counter.js";
-import { QuotaMeter } from "../../../src/quota/meter.js";
+import { QuotaMeter } from "../../../src/control/quota/meter.js";
+import type { Profile } from "../../../src/prediction/forecast/profile.js";
+import { addTo, createCounter } from "../../../src/prediction/load/counter.js";
 
 describe("a tenant's load", () => {
   function seriesOf(isLarge: boolean, ...announced: [group: string, table: string][]): string | undefined {

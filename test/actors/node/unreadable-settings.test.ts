@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { createNode, type NodeMessage } from "../../../actors/node.js";
-import { defaultTiming } from "../../../src/config/limits.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import { encodeLedgerRecord } from "../../../src/ledger/record.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
+import { defaultTiming } from "../../../src/base/config/limits.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { encodeLedgerRecord } from "../../../src/control/ledger/record.js";
 import { testHash } from "../../hash.js";
 
 describe("a table whose index definitions cannot be decoded", () => {

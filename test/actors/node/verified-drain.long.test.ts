@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { DigestTree } from "../../../src/fragment/digest.js";
-import { allRows } from "../../../src/fragment/digest-buckets.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import type { DigestTree } from "../../../src/data/fragment/digest.js";
+import { allRows } from "../../../src/data/fragment/digest-buckets.js";
 import { damagedKeys } from "../../sim/check/damage.js";
 import { Outage } from "../leader/recovery/outage.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
 import type { FragmentInfo } from "../../../cluster/client/index.js";
-import type { Fields } from "../../../src/kernel/fields.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 const hourMs = 3_600_000;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { limits } from "../../../src/config/limits.js";
-import { windowRange } from "../../../src/fragment/layout.js";
-import { fault } from "../../../src/kernel/fault.js";
-import type { Fields } from "../../../src/kernel/fields.js";
-import { decodeExec } from "../../../src/protocol/exec-codec.js";
-import { encodeDocument } from "../../../src/query/document.js";
+import { decodeExec } from "../../../src/api/protocol/exec-codec.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
+import { windowRange } from "../../../src/data/fragment/layout.js";
+import { encodeDocument } from "../../../src/data/query/document.js";
 import { must } from "../../results.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 

@@ -2,15 +2,15 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { protocolVersion } from "../../../src/config/versions.js";
-import type { Actor } from "../../../src/kernel/effect.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { nullKeyValue } from "../../../src/legacy/null-claims.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
-import { decodeExecReply, encodeExec } from "../../../src/protocol/exec-codec.js";
-import { freeFor, valueKeySchema } from "../../../src/query/claims.js";
-import type { Op, OpResult } from "../../../src/query/exec.js";
-import { positionOf } from "../../../src/table/key.js";
+import { decodeExecReply, encodeExec } from "../../../src/api/protocol/exec-codec.js";
+import { protocolVersion } from "../../../src/base/config/versions.js";
+import type { Actor } from "../../../src/base/kernel/effect.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import { nullKeyValue } from "../../../src/data/legacy/null-claims.js";
+import { freeFor, valueKeySchema } from "../../../src/data/query/claims.js";
+import type { Op, OpResult } from "../../../src/data/query/exec.js";
+import { positionOf } from "../../../src/data/table/key.js";
 import { must } from "../../results.js";
 import { realCast } from "../../sim/actors.js";
 import { hash } from "./scripted-world.js";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type Ballot, decide, type Vote } from "../../../actors/router/transactions/decision.js";
-import { fault } from "../../../src/kernel/fault.js";
+import { fault } from "../../../src/base/kernel/fault.js";
 
 const votesAt = (step: number) =>
   ({

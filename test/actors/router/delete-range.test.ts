@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { type Fields, isFields } from "../../../src/kernel/fields.js";
-import { decodeExec } from "../../../src/protocol/exec-codec.js";
+import { decodeExec } from "../../../src/api/protocol/exec-codec.js";
+import { type Fields, isFields } from "../../../src/base/kernel/fields.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 describe("deleteRange on a router", function () {

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import type { ExpectedLoad } from "../../../actors/router/expected-load.js";
-import type { Fields } from "../../../src/kernel/fields.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 const dayMs = 86_400_000;

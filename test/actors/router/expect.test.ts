@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import type { ExpectedLoad } from "../../../actors/router/expected-load.js";
 import { faultIn } from "../../../actors/router/faults.js";
 import type { ProfileLine } from "../../../actors/router/profile-lines.js";
-import type { Fields } from "../../../src/kernel/fields.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 describe("announcing an event", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { expectedLoad } from "../../../actors/router/expected-load.js";
-import type { PreviewReply } from "../../../src/protocol/preview.js";
+import type { PreviewReply } from "../../../src/api/protocol/preview.js";
 import { aProfile } from "../../compat/parts.js";
 
 const figures = { rate: 600, load: 720, capacity: 1000, nodes: 6, nodesNeeded: 5, busiestBefore: 3, busiestAfter: 0.8 };

@@ -1,13 +1,13 @@
 // While a unique index is being built, two rows can have the same value. Only one of them owns the index entry.
 
 import assert from "node:assert/strict";
-import { sameBytes } from "../../../src/kernel/bytes.js";
-import { settingsEvents } from "../../../src/legacy/ledger-texts.js";
-import { claimChangesOf, claimChangesRequired, valueDocument, valueKeySchema } from "../../../src/query/claims.js";
-import { encodeDocument } from "../../../src/query/document.js";
-import type { Op, OpResult } from "../../../src/query/exec.js";
-import { positionOf } from "../../../src/table/key.js";
-import type { IndexDef, Position } from "../../../src/table/table.js";
+import { sameBytes } from "../../../src/base/kernel/bytes.js";
+import { settingsEvents } from "../../../src/data/legacy/ledger-texts.js";
+import { claimChangesOf, claimChangesRequired, valueDocument, valueKeySchema } from "../../../src/data/query/claims.js";
+import { encodeDocument } from "../../../src/data/query/document.js";
+import type { Op, OpResult } from "../../../src/data/query/exec.js";
+import { positionOf } from "../../../src/data/table/key.js";
+import type { IndexDef, Position } from "../../../src/data/table/table.js";
 import { must } from "../../results.js";
 import { serveFrom } from "./scripted-votes.js";
 import { hash, ScriptedWorld } from "./scripted-world.js";

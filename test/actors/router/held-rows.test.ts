@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { HeldRow, PeerAnswer } from "../../../src/protocol/peer.js";
-import { positionOf } from "../../../src/table/key.js";
+import type { HeldRow, PeerAnswer } from "../../../src/api/protocol/peer.js";
+import { positionOf } from "../../../src/data/table/key.js";
 import { must } from "../../results.js";
 import { hash, ScriptedWorld } from "./scripted-world.js";
 

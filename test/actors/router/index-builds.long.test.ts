@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { type Fields, isFields } from "../../../src/kernel/fields.js";
-import { subjects } from "../../../src/names/subjects.js";
-import { decodeExec } from "../../../src/protocol/exec-codec.js";
+import { decodeExec } from "../../../src/api/protocol/exec-codec.js";
+import { type Fields, isFields } from "../../../src/base/kernel/fields.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import { realCast } from "../../sim/actors.js";
 import { hash } from "./scripted-world.js";
 import { SimulatedCluster } from "./simulated-cluster.js";

@@ -1,9 +1,9 @@
 // Reads a table's journal through a router in a small simulated cluster.
 
 import assert from "node:assert/strict";
-import { limits } from "../../../src/config/limits.js";
-import { decodeJournalPage } from "../../../src/fragment/journal.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { decodeJournalPage } from "../../../src/data/fragment/journal.js";
 import { must } from "../../results.js";
 import { SmallCluster } from "../node/small-cluster.js";
 

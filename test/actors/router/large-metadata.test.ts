@@ -6,22 +6,22 @@ import { compressCursor, expandCursor } from "../../../cluster/changes/stored-cu
 import { allTables } from "../../../cluster/client/table-pages.js";
 import { FaultError } from "../../../cluster/platform/fault-error.js";
 import { encodeBody } from "../../../cluster/runtime/body.js";
-import { limits } from "../../../src/config/limits.js";
-import { fault } from "../../../src/kernel/fault.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import { capacityFault, snapshotPartsKept } from "../../../src/ledger/capacity.js";
-import { cutSnapshot } from "../../../src/ledger/snapshot.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { maxSegment, segmentStart } from "../../../src/names/log-segments.js";
-import { subjects } from "../../../src/names/subjects.js";
 import {
   decodeLocations,
   encodeLocations,
   type LocationPage,
   viewOfPages,
-} from "../../../src/protocol/location-codec.js";
-import { tablesPage } from "../../../src/protocol/reply-page.js";
-import { decodeWatchCursor, encodeWatchCursor, maxRememberedMerges } from "../../../src/query/cursor.js";
+} from "../../../src/api/protocol/location-codec.js";
+import { tablesPage } from "../../../src/api/protocol/reply-page.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { maxSegment, segmentStart } from "../../../src/base/names/log-segments.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { capacityFault, snapshotPartsKept } from "../../../src/control/ledger/capacity.js";
+import { cutSnapshot } from "../../../src/control/ledger/snapshot.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { decodeWatchCursor, encodeWatchCursor, maxRememberedMerges } from "../../../src/data/query/cursor.js";
 import { must } from "../../results.js";
 import { hash, ScriptedWorld } from "./scripted-world.js";
 

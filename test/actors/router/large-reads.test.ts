@@ -1,12 +1,12 @@
 // Reads that examine much more data than they return.
 
 import assert from "node:assert/strict";
-import { protocolVersion } from "../../../src/config/versions.js";
-import { compareBytes } from "../../../src/kernel/bytes.js";
-import { createGroups, encodeGroups } from "../../../src/query/aggregate.js";
-import { encodeDocument } from "../../../src/query/document.js";
-import type { Op, OpResult } from "../../../src/query/exec.js";
-import { positionOf } from "../../../src/table/key.js";
+import { protocolVersion } from "../../../src/base/config/versions.js";
+import { compareBytes } from "../../../src/base/kernel/bytes.js";
+import { createGroups, encodeGroups } from "../../../src/data/query/aggregate.js";
+import { encodeDocument } from "../../../src/data/query/document.js";
+import type { Op, OpResult } from "../../../src/data/query/exec.js";
+import { positionOf } from "../../../src/data/table/key.js";
 import { must } from "../../results.js";
 import { hash, ScriptedWorld } from "./scripted-world.js";
 

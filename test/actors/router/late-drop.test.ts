@@ -1,7 +1,7 @@
 // A drop that commits long after its table was drained does not undo transactions that began in the meantime.
 
 import assert from "node:assert/strict";
-import { isFields } from "../../../src/kernel/fields.js";
+import { isFields } from "../../../src/base/kernel/fields.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 describe("a drop that is delayed after the drain", function () {

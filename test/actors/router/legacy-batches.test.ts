@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { decodeExec, encodeExec } from "../../../src/protocol/exec-codec.js";
-import type { Op } from "../../../src/query/exec.js";
+import { decodeExec, encodeExec } from "../../../src/api/protocol/exec-codec.js";
+import type { Op } from "../../../src/data/query/exec.js";
 import { realCast } from "../../sim/actors.js";
 import { hash } from "./scripted-world.js";
 import { SimulatedCluster } from "./simulated-cluster.js";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { byteText } from "../../../src/kernel/bytes.js";
-import { settingsEvents } from "../../../src/legacy/ledger-texts.js";
-import { valueDocument, valueKeySchema } from "../../../src/query/claims.js";
-import { encodeDocument } from "../../../src/query/document.js";
-import type { Op, OpResult } from "../../../src/query/exec.js";
-import { positionOf } from "../../../src/table/key.js";
-import type { IndexDef } from "../../../src/table/table.js";
+import { byteText } from "../../../src/base/kernel/bytes.js";
+import { settingsEvents } from "../../../src/data/legacy/ledger-texts.js";
+import { valueDocument, valueKeySchema } from "../../../src/data/query/claims.js";
+import { encodeDocument } from "../../../src/data/query/document.js";
+import type { Op, OpResult } from "../../../src/data/query/exec.js";
+import { positionOf } from "../../../src/data/table/key.js";
+import type { IndexDef } from "../../../src/data/table/table.js";
 import { must } from "../../results.js";
 import { serveFrom } from "./scripted-votes.js";
 import { hash, ScriptedWorld } from "./scripted-world.js";

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { streams } from "../../../src/names/subjects.js";
-import { encodeWatchCursor } from "../../../src/query/cursor.js";
-import { decodeQuery } from "../../../src/query/decode.js";
-import type { WatchMark } from "../../../src/query/query.js";
+import { streams } from "../../../src/base/names/subjects.js";
+import { encodeWatchCursor } from "../../../src/data/query/cursor.js";
+import { decodeQuery } from "../../../src/data/query/decode.js";
+import type { WatchMark } from "../../../src/data/query/query.js";
 import { must } from "../../results.js";
 import { hash } from "./scripted-world.js";
 import { SimulatedCluster } from "./simulated-cluster.js";

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { incidentMeanings } from "../../../cluster/monitoring/messages/incidents.js";
-import { legacyIncarnation } from "../../../src/legacy/processes.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { legacyIncarnation } from "../../../src/data/legacy/processes.js";
 import { ScriptedWorld } from "./scripted-world.js";
 
 describe("a router beside processes of release 0.2", () => {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
 import type { Row, ScanPlan } from "../../../cluster/client/table-types.js";
-import type { Fields } from "../../../src/kernel/fields.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 const descending = { field: "amount", direction: "desc" };

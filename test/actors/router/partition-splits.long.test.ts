@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { initialPartitionSplits } from "../../../actors/leader/partition-splits.js";
 import { faultIn } from "../../../actors/router/faults.js";
-import type { Fields } from "../../../src/kernel/fields.js";
-import { sharesOfKeys } from "../../../src/ledger/key-shares.js";
-import { tableNamed } from "../../../src/ledger/lookup.js";
-import { decodeLocations } from "../../../src/protocol/location-codec.js";
-import { positionOfBound } from "../../../src/table/key.js";
-import type { KeyValue } from "../../../src/table/table.js";
+import { decodeLocations } from "../../../src/api/protocol/location-codec.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
+import { sharesOfKeys } from "../../../src/control/ledger/key-shares.js";
+import { tableNamed } from "../../../src/control/ledger/lookup.js";
+import { positionOfBound } from "../../../src/data/table/key.js";
+import type { KeyValue } from "../../../src/data/table/table.js";
 import { hash } from "./scripted-world.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 

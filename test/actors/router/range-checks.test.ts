@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { type Fields, fieldsOf } from "../../../src/kernel/fields.js";
-import { maxHoldMs } from "../../../src/query/reservation-phase.js";
+import { type Fields, fieldsOf } from "../../../src/base/kernel/fields.js";
+import { maxHoldMs } from "../../../src/data/query/reservation-phase.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 describe("range conditions and reservations", () => {

@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { limits } from "../../../src/config/limits.js";
-import type { Fields } from "../../../src/kernel/fields.js";
-import { encodeStepCursor } from "../../../src/query/cursor.js";
-import { decodeQuery } from "../../../src/query/decode.js";
-import { tenantUserOf } from "../../../src/tenant/credential.js";
+import { tenantUserOf } from "../../../src/api/tenant/credential.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
+import { encodeStepCursor } from "../../../src/data/query/cursor.js";
+import { decodeQuery } from "../../../src/data/query/decode.js";
 import { must } from "../../results.js";
 import { realCast } from "../../sim/actors.js";
 import { hash } from "./scripted-world.js";

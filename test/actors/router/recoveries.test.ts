@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { subjects } from "../../../src/names/subjects.js";
-import { encodeRowRef, type PhaseReply, type RowRef } from "../../../src/query/phase.js";
-import { hashRange } from "../../../src/table/key.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { encodeRowRef, type PhaseReply, type RowRef } from "../../../src/data/query/phase.js";
+import { hashRange } from "../../../src/data/table/key.js";
 import { serveFrom } from "./scripted-votes.js";
 import { type Ask, execOf, ScriptedWorld } from "./scripted-world.js";
 

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import type { RouterStop } from "../../../actors/router.js";
 import { tableOperations } from "../../../cluster/host/api/operations.js";
-import { limits } from "../../../src/config/limits.js";
-import { fault } from "../../../src/kernel/fault.js";
-import { dataOperationNames } from "../../../src/protocol/data-operations.js";
-import { encodeExec } from "../../../src/protocol/exec-codec.js";
-import { operationNames } from "../../../src/protocol/operations.js";
-import { queryOps } from "../../../src/query/decode.js";
-import { encodeDocument } from "../../../src/query/document.js";
-import type { OpResult } from "../../../src/query/exec.js";
+import { dataOperationNames } from "../../../src/api/protocol/data-operations.js";
+import { encodeExec } from "../../../src/api/protocol/exec-codec.js";
+import { operationNames } from "../../../src/api/protocol/operations.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import { queryOps } from "../../../src/data/query/decode.js";
+import { encodeDocument } from "../../../src/data/query/document.js";
+import type { OpResult } from "../../../src/data/query/exec.js";
 import { execOf, ScriptedWorld } from "./scripted-world.js";
 
 const encoded = encodeDocument({ n: 1, deep: { a: 1, b: 2 } });

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { limits } from "../../../src/config/limits.js";
-import { compareBytes } from "../../../src/kernel/bytes.js";
-import { fault } from "../../../src/kernel/fault.js";
-import { subjects } from "../../../src/names/subjects.js";
-import { encodeDocument } from "../../../src/query/document.js";
-import type { ExecRequest, OpResult, ScanRow } from "../../../src/query/exec.js";
-import { positionOf } from "../../../src/table/key.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { compareBytes } from "../../../src/base/kernel/bytes.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { encodeDocument } from "../../../src/data/query/document.js";
+import type { ExecRequest, OpResult, ScanRow } from "../../../src/data/query/exec.js";
+import { positionOf } from "../../../src/data/table/key.js";
 import { hash, ScriptedWorld } from "./scripted-world.js";
 
 type Op = ExecRequest["parts"][number]["ops"][number];

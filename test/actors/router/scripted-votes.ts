@@ -1,9 +1,9 @@
 // Answers the phases of a transaction as a primary would, but stores nothing.
 
 import assert from "node:assert/strict";
-import { executeStep } from "../../../src/fragment/step.js";
-import type { Op, OpResult } from "../../../src/query/exec.js";
-import type { Position } from "../../../src/table/table.js";
+import { executeStep } from "../../../src/data/fragment/step.js";
+import type { Op, OpResult } from "../../../src/data/query/exec.js";
+import type { Position } from "../../../src/data/table/table.js";
 
 type RowAt = (position: Position) => { readonly version: number; readonly document: Uint8Array } | undefined;
 

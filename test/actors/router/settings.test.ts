@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import type { Fields } from "../../../src/kernel/fields.js";
-import { maxBackupGaps, maxBackups } from "../../../src/ledger/backup-reports.js";
-import type { BackupLine } from "../../../src/protocol/admin.js";
-import { decodeLocations } from "../../../src/protocol/location-codec.js";
+import type { BackupLine } from "../../../src/api/protocol/admin.js";
+import { decodeLocations } from "../../../src/api/protocol/location-codec.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
+import { maxBackupGaps, maxBackups } from "../../../src/control/ledger/backup-reports.js";
 import { must } from "../../results.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 

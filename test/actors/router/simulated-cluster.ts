@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { defaultTiming } from "../../../src/config/limits.js";
-import type { Fields } from "../../../src/kernel/fields.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { subjects } from "../../../src/names/subjects.js";
-import { decodeExec } from "../../../src/protocol/exec-codec.js";
-import type { Phase } from "../../../src/query/phase.js";
+import { decodeExec } from "../../../src/api/protocol/exec-codec.js";
+import { defaultTiming } from "../../../src/base/config/limits.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import type { Phase } from "../../../src/data/query/phase.js";
 import { realCast } from "../../sim/actors.js";
 import type { CacheConditions } from "../../sim/cache.js";
 import type { Cast, Shape } from "../../sim/cast.js";

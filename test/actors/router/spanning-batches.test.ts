@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import type { Fields } from "../../../src/kernel/fields.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 describe("a batch that spans fragments", function () {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { fault } from "../../../src/kernel/fault.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import { ScriptedWorld } from "./scripted-world.js";
 
 describe("a router that is behind the ledger", () => {

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { createRowQueues } from "../../../actors/router/transactions/row-queues.js";
 import type { RouterStop } from "../../../actors/router.js";
-import type { Op, OpResult } from "../../../src/query/exec.js";
-import type { Phase, PhaseReply } from "../../../src/query/phase.js";
+import type { Op, OpResult } from "../../../src/data/query/exec.js";
+import type { Phase, PhaseReply } from "../../../src/data/query/phase.js";
 import { type Ask, execOf, ScriptedWorld } from "./scripted-world.js";
 
 const phaseOf = (op: Op | undefined): Phase => {

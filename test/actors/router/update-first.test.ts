@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import type { Fields } from "../../../src/kernel/fields.js";
-import { decodeUpdateFirst } from "../../../src/query/update-first.js";
-import type { KeyType, TableDef } from "../../../src/table/table.js";
-import { tenantAt } from "../../../src/table/tenant.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
+import { decodeUpdateFirst } from "../../../src/data/query/update-first.js";
+import type { KeyType, TableDef } from "../../../src/data/table/table.js";
+import { tenantAt } from "../../../src/data/table/tenant.js";
 import { hash } from "./scripted-world.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { limits } from "../../../src/config/limits.js";
-import type { Fields } from "../../../src/kernel/fields.js";
-import { decodeExec } from "../../../src/protocol/exec-codec.js";
+import { decodeExec } from "../../../src/api/protocol/exec-codec.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 const keys = Array.from({ length: 90 }, (_, n) => `${"abc"[Math.floor(n / 30)]}${String(n).padStart(2, "0")}`);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { fault } from "../../../src/kernel/fault.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import { execOf, ScriptedWorld } from "./scripted-world.js";
 
 describe("a client whose view and primary are at cluster version 2", () => {

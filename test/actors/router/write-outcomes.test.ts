@@ -1,9 +1,9 @@
 // What the router reports when nodes refuse or lose parts of a write: never a refusal for what may have been applied.
 
 import assert from "node:assert/strict";
-import { type FaultCode, fault } from "../../../src/kernel/fault.js";
-import type { Op, OpResult } from "../../../src/query/exec.js";
-import type { PhaseReply } from "../../../src/query/phase.js";
+import { type FaultCode, fault } from "../../../src/base/kernel/fault.js";
+import type { Op, OpResult } from "../../../src/data/query/exec.js";
+import type { PhaseReply } from "../../../src/data/query/phase.js";
 import { ScriptedWorld } from "./scripted-world.js";
 
 type WriteOp = Extract<Op, { op: "write" }>;

@@ -1,11 +1,11 @@
 // Index builds, copies, moves, catch-up and waiting reservations do a bounded amount of work in each step.
 
 import assert from "node:assert/strict";
-import { isRowKey } from "../../../src/fragment/layout.js";
-import type { Op } from "../../../src/query/exec.js";
-import { newTransactionId } from "../../../src/query/phase.js";
-import type { IndexDef } from "../../../src/table/table.js";
-import { costlyIndexes, indexedRow, times } from "../../src/query/costly.js";
+import { isRowKey } from "../../../src/data/fragment/layout.js";
+import type { Op } from "../../../src/data/query/exec.js";
+import { newTransactionId } from "../../../src/data/query/phase.js";
+import type { IndexDef } from "../../../src/data/table/table.js";
+import { costlyIndexes, indexedRow, times } from "../../src/data/query/costly.js";
 import { at, FakeLog, fragment, Node, put, servingAlone, write } from "./replica-world.js";
 
 const indexes = costlyIndexes.map(

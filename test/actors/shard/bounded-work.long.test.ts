@@ -1,13 +1,13 @@
 // A shard ends a step by the work that it has done, and pauses after a long one. Time passes only when a test says so.
 
 import assert from "node:assert/strict";
-import { limits } from "../../../src/config/limits.js";
-import type { Op } from "../../../src/query/exec.js";
-import { decodeFilter } from "../../../src/query/filter.js";
-import type { WriteStep } from "../../../src/query/query.js";
-import type { IndexDef } from "../../../src/table/table.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Op } from "../../../src/data/query/exec.js";
+import { decodeFilter } from "../../../src/data/query/filter.js";
+import type { WriteStep } from "../../../src/data/query/query.js";
+import type { IndexDef } from "../../../src/data/table/table.js";
 import { must } from "../../results.js";
-import { costlyFilters, costlyIndexes, indexedRow, times } from "../../src/query/costly.js";
+import { costlyFilters, costlyIndexes, indexedRow, times } from "../../src/data/query/costly.js";
 import { type Node, put, servingAlone, write } from "./replica-world.js";
 
 const [row, given] = costlyFilters["many elements"] ?? assert.fail();

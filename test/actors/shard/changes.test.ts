@@ -1,8 +1,8 @@
 // One shard's change feed, with many watchers at different positions and with different filters.
 
 import assert from "node:assert/strict";
-import { decodeDocument } from "../../../src/query/document.js";
-import type { Op } from "../../../src/query/exec.js";
+import { decodeDocument } from "../../../src/data/query/document.js";
+import type { Op } from "../../../src/data/query/exec.js";
 import { type Node, put, servingAlone } from "./replica-world.js";
 
 type Changes = Extract<Op, { op: "changes" }>;

@@ -1,9 +1,9 @@
 // Replicas learn of a raised cluster version at different times. What they store must not depend on when.
 
 import assert from "node:assert/strict";
-import { digestTree } from "../../../src/fragment/digest.js";
-import { decodeRecord } from "../../../src/fragment/record.js";
-import type { Op } from "../../../src/query/exec.js";
+import { digestTree } from "../../../src/data/fragment/digest.js";
+import { decodeRecord } from "../../../src/data/fragment/record.js";
+import type { Op } from "../../../src/data/query/exec.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
 import { at, fragment, put, servingAlone } from "./replica-world.js";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { readChunk, rowsPart } from "../../../src/fragment/chunk.js";
-import { defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
-import { historyKeyspace, rowRange, windowRange } from "../../../src/fragment/layout.js";
-import { readReplica } from "../../../src/fragment/reshape.js";
-import { emptyBytes, toHex } from "../../../src/kernel/bytes.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import type { CopyChunk, PeerRequest } from "../../../src/protocol/peer.js";
+import type { CopyChunk, PeerRequest } from "../../../src/api/protocol/peer.js";
+import { emptyBytes, toHex } from "../../../src/base/kernel/bytes.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { readChunk, rowsPart } from "../../../src/data/fragment/chunk.js";
+import { defaultCopyBounds } from "../../../src/data/fragment/copy-rate.js";
+import { historyKeyspace, rowRange, windowRange } from "../../../src/data/fragment/layout.js";
+import { readReplica } from "../../../src/data/fragment/reshape.js";
 import { FakeLog, fragment, Node, put, write } from "./replica-world.js";
 
 const rows = 300;

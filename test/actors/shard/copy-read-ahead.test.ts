@@ -1,11 +1,11 @@
 // Tests a copy's source while a worker thread reads its chunks.
 
 import assert from "node:assert/strict";
-import { readChunk } from "../../../src/fragment/chunk.js";
-import { SealedWrite } from "../../../src/fragment/sealed-write.js";
-import { type Bytes, emptyBytes } from "../../../src/kernel/bytes.js";
-import { fault } from "../../../src/kernel/fault.js";
-import type { CopyChunk } from "../../../src/protocol/peer.js";
+import type { CopyChunk } from "../../../src/api/protocol/peer.js";
+import { type Bytes, emptyBytes } from "../../../src/base/kernel/bytes.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import { readChunk } from "../../../src/data/fragment/chunk.js";
+import { SealedWrite } from "../../../src/data/fragment/sealed-write.js";
 import { fragment, put, servingAlone } from "./replica-world.js";
 
 function source() {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { chunkDigest } from "../../../src/fragment/chunk.js";
-import { type CopyBounds, defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
-import { MovePacer } from "../../../src/load/move-pacer.js";
+import { chunkDigest } from "../../../src/data/fragment/chunk.js";
+import { type CopyBounds, defaultCopyBounds } from "../../../src/data/fragment/copy-rate.js";
+import { MovePacer } from "../../../src/prediction/load/move-pacer.js";
 import { testHash } from "../../hash.js";
 import { child, FakeLog, finish, fragment, get, Node, put, servingAlone, write } from "./replica-world.js";
 

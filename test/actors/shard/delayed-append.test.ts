@@ -2,7 +2,7 @@
 // may belong to a new record, and the fence lets it through.
 
 import assert from "node:assert/strict";
-import { defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
+import { defaultCopyBounds } from "../../../src/data/fragment/copy-rate.js";
 import { type FakeLog, finish, Node, put, servingAlone } from "./replica-world.js";
 
 /** The log loses its last record while the primary's next append, `delayed`, has an unknown outcome. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { versionOf } from "../../../src/fragment/record.js";
+import { versionOf } from "../../../src/data/fragment/record.js";
 import { FakeLog, Node, put } from "./replica-world.js";
 
 describe("shard: a log that begins at its table's first LSN", () => {

@@ -1,7 +1,7 @@
 // How a follower catches up when the log is long, or a lagging server answers its reads.
 
 import assert from "node:assert/strict";
-import { defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
+import { defaultCopyBounds } from "../../../src/data/fragment/copy-rate.js";
 import { type FakeLog, finish, get, Node, put, servingAlone } from "./replica-world.js";
 
 describe("shard: catching up with a long log", () => {

@@ -1,13 +1,18 @@
 // A replica whose index entries were written by release 0.3.
 
 import assert from "node:assert/strict";
-import { type Coverage, encodeCoverage, joinCoverage, readCoverage } from "../../../src/fragment/index-coverage.js";
-import { indexKey, metadataKey } from "../../../src/fragment/layout.js";
-import { valueKeys } from "../../../src/indexes/value-key.js";
-import { emptyBytes } from "../../../src/kernel/bytes.js";
-import { pack, unpack } from "../../../src/kernel/msgpack.js";
-import { decodeFilter } from "../../../src/query/filter.js";
-import type { IndexDef } from "../../../src/table/table.js";
+import { emptyBytes } from "../../../src/base/kernel/bytes.js";
+import { pack, unpack } from "../../../src/base/kernel/msgpack.js";
+import {
+  type Coverage,
+  encodeCoverage,
+  joinCoverage,
+  readCoverage,
+} from "../../../src/data/fragment/index-coverage.js";
+import { indexKey, metadataKey } from "../../../src/data/fragment/layout.js";
+import { valueKeys } from "../../../src/data/indexes/value-key.js";
+import { decodeFilter } from "../../../src/data/query/filter.js";
+import type { IndexDef } from "../../../src/data/table/table.js";
 import { must } from "../../results.js";
 import { at, fragment, type Node, servingAlone, write } from "./replica-world.js";
 

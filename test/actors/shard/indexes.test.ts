@@ -1,9 +1,9 @@
 // Each replica maintains its indexes through writes, builds, copies, splits and restarts. Indexes never change results.
 
 import assert from "node:assert/strict";
-import type { Op } from "../../../src/query/exec.js";
-import { decodeFilter } from "../../../src/query/filter.js";
-import type { IndexDef } from "../../../src/table/table.js";
+import type { Op } from "../../../src/data/query/exec.js";
+import { decodeFilter } from "../../../src/data/query/filter.js";
+import type { IndexDef } from "../../../src/data/table/table.js";
 import { must } from "../../results.js";
 import { at, child, type FakeLog, finish, get, Node, put, servingAlone, write } from "./replica-world.js";
 

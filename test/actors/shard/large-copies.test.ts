@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { limits } from "../../../src/config/limits.js";
-import { windowKey } from "../../../src/fragment/layout.js";
-import { noRequests } from "../../../src/fragment/request-set.js";
-import { encodeWindowEntry } from "../../../src/fragment/window.js";
-import { emptyBytes, sameBytes } from "../../../src/kernel/bytes.js";
-import { pack } from "../../../src/kernel/msgpack.js";
-import type { PeerAnswer, PeerRequest } from "../../../src/protocol/peer.js";
+import type { PeerAnswer, PeerRequest } from "../../../src/api/protocol/peer.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { emptyBytes, sameBytes } from "../../../src/base/kernel/bytes.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import { windowKey } from "../../../src/data/fragment/layout.js";
+import { noRequests } from "../../../src/data/fragment/request-set.js";
+import { encodeWindowEntry } from "../../../src/data/fragment/window.js";
 import { outcomeOf, prepare } from "./phases.js";
 import { type Ask, at, FakeLog, fragment, Node, put, servingAlone, write } from "./replica-world.js";
 

@@ -1,7 +1,7 @@
 // The fast path that applies a follower's next routine record in the node's step.
 
 import assert from "node:assert/strict";
-import type { LogRecord } from "../../../src/kernel/effect.js";
+import type { LogRecord } from "../../../src/base/kernel/effect.js";
 import { get, put, servingAlone } from "./replica-world.js";
 
 describe("shard: fast path for log records", () => {

@@ -1,11 +1,11 @@
 // Uncached data is loaded before the step that reads it, and that step checks everything anew.
 
 import assert from "node:assert/strict";
-import { fault } from "../../../src/kernel/fault.js";
-import { pack } from "../../../src/kernel/msgpack.js";
-import type { Op, ScanOp } from "../../../src/query/exec.js";
-import { decodeFilter } from "../../../src/query/filter.js";
-import type { IndexDef } from "../../../src/table/table.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import type { Op, ScanOp } from "../../../src/data/query/exec.js";
+import { decodeFilter } from "../../../src/data/query/filter.js";
+import type { IndexDef } from "../../../src/data/table/table.js";
 import { must } from "../../results.js";
 import { simCompression } from "../../sim/store.js";
 import { end, outcomeOf, prepare } from "./phases.js";

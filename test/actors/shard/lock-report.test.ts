@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { Op } from "../../../src/query/exec.js";
-import type { TransactionId } from "../../../src/query/phase.js";
+import type { Op } from "../../../src/data/query/exec.js";
+import type { TransactionId } from "../../../src/data/query/phase.js";
 import { at, fragment, get, type Node, put, servingAlone } from "./replica-world.js";
 
 const idOf = (age: number): TransactionId => age.toString(16).padStart(28, "0");

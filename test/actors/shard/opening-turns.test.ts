@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { maxTurns, OpeningTurns } from "../../../actors/shard/opening-turns.js";
-import type { ReplicaStatus } from "../../../src/protocol/control.js";
+import type { ReplicaStatus } from "../../../src/api/protocol/control.js";
 
 describe("the turns of opening replicas", () => {
   it("go to primaries first, and pass on when a replica has opened or is stuck", () => {

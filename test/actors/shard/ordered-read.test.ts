@@ -1,23 +1,23 @@
 // A fragment's part of a scan with `orderBy`: the same rows with any index or none, at a cost that the index bounds.
 
 import assert from "node:assert/strict";
-import { selects } from "../../../scripts/lab/combined/document-model.js";
-import * as listings from "../../../scripts/lab/combined/listings.js";
-import { inOrder } from "../../../scripts/lab/combined/order-model.js";
-import { pick } from "../../../scripts/lab/combined/scenario.js";
-import { limits } from "../../../src/config/limits.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import { decodeOrderBy } from "../../../src/query/decode-order.js";
-import type { OrderedRow, ScanOp, ScanResult } from "../../../src/query/exec.js";
-import { decodeFilter, matches } from "../../../src/query/filter.js";
-import { comparePlaces, startOfRows } from "../../../src/query/order.js";
-import type { Document, Order, Place } from "../../../src/query/query.js";
-import { withTextDates } from "../../../src/query/text-dates.js";
-import type { IndexDef } from "../../../src/table/table.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { decodeOrderBy } from "../../../src/data/query/decode-order.js";
+import type { OrderedRow, ScanOp, ScanResult } from "../../../src/data/query/exec.js";
+import { decodeFilter, matches } from "../../../src/data/query/filter.js";
+import { comparePlaces, startOfRows } from "../../../src/data/query/order.js";
+import type { Document, Order, Place } from "../../../src/data/query/query.js";
+import { withTextDates } from "../../../src/data/query/text-dates.js";
+import type { IndexDef } from "../../../src/data/table/table.js";
+import { selects } from "../../../tools/lab/combined/document-model.js";
+import * as listings from "../../../tools/lab/combined/listings.js";
+import { inOrder } from "../../../tools/lab/combined/order-model.js";
+import { pick } from "../../../tools/lab/combined/scenario.js";
 import { must } from "../../results.js";
 import { override } from "../../sim/combined/virtual-time.js";
-import { drawDocument, drawFilter, indexShapes } from "../../src/indexes/order-values.js";
+import { drawDocument, drawFilter, indexShapes } from "../../src/data/indexes/order-values.js";
 import { end, prepare } from "./phases.js";
 import { at, type Node, put, servingAlone, write } from "./replica-world.js";
 

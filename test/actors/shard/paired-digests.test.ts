@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { protocolVersion } from "../../../src/config/versions.js";
-import { allRows } from "../../../src/fragment/digest-buckets.js";
-import type { DigestAnswer } from "../../../src/protocol/peer.js";
+import type { DigestAnswer } from "../../../src/api/protocol/peer.js";
+import { protocolVersion } from "../../../src/base/config/versions.js";
+import { allRows } from "../../../src/data/fragment/digest-buckets.js";
 import { bucketFaults } from "../../sim/check/digests.js";
 import { fragment, type Node, put, servingAlone } from "./replica-world.js";
 

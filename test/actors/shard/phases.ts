@@ -1,8 +1,8 @@
 // Transaction phases for the shard of `replica-world.ts`.
 
-import type { Op } from "../../../src/query/exec.js";
-import type { Phase } from "../../../src/query/phase.js";
-import { idOf } from "../../src/fragment/memory-fragment.js";
+import type { Op } from "../../../src/data/query/exec.js";
+import type { Phase } from "../../../src/data/query/phase.js";
+import { idOf } from "../../src/data/fragment/memory-fragment.js";
 import { at, type Node } from "./replica-world.js";
 
 function withPhase(phase: Phase, writes: readonly Op[]): Op {

@@ -1,10 +1,10 @@
 // Storage quotas with transactions, on three primaries on separate nodes.
 
 import assert from "node:assert/strict";
-import type { Op } from "../../../src/query/exec.js";
-import type { Quota } from "../../../src/quota/quota.js";
-import { usageOf } from "../../../src/quota/reservations.js";
-import { QuotaShares } from "../../../src/quota/shares.js";
+import type { Quota } from "../../../src/control/quota/quota.js";
+import { usageOf } from "../../../src/control/quota/reservations.js";
+import { QuotaShares } from "../../../src/control/quota/shares.js";
+import type { Op } from "../../../src/data/query/exec.js";
 import { end, outcomeOf, prepare } from "./phases.js";
 import { at, type Node, put, servingAlone, write } from "./replica-world.js";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { encodeDocument } from "../../../src/query/document.js";
+import { encodeDocument } from "../../../src/data/query/document.js";
 import { must } from "../../results.js";
 import { at, get, put, servingAlone } from "./replica-world.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { limits } from "../../../src/config/limits.js";
-import { filterIn } from "../../../src/query/decode-parts.js";
-import { encodeDocument } from "../../../src/query/document.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { filterIn } from "../../../src/data/query/decode-parts.js";
+import { encodeDocument } from "../../../src/data/query/document.js";
 import { must } from "../../results.js";
 import { at, get, type Node, put, servingAlone } from "./replica-world.js";
 

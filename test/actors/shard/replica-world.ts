@@ -6,24 +6,10 @@ import type { LoadRequest } from "../../../actors/shard/jobs.js";
 import { createSharedState } from "../../../actors/shard/shared-state.js";
 import type { Assignment, ShardMessage, ShardReport, SharedState } from "../../../actors/shard/state.js";
 import { createShard } from "../../../actors/shard.js";
-import { defaultTiming } from "../../../src/config/limits.js";
-import { protocolVersion } from "../../../src/config/versions.js";
-import { type ChunksRequest, chunksJob, readChunks } from "../../../src/fragment/chunk-reader.js";
-import { defaultCopyBounds } from "../../../src/fragment/copy-rate.js";
-import { type DigestRequest, digestJob, digestTree } from "../../../src/fragment/digest.js";
-import {
-  indexesRange,
-  lsnOfWindowKey,
-  metadataKey,
-  rowKey,
-  tablePrefix,
-  windowRange,
-} from "../../../src/fragment/layout.js";
-import { decodeRecord } from "../../../src/fragment/record.js";
-import { decodeReplicaMetadata } from "../../../src/fragment/replica.js";
-import type { Compression, Store, StoreEntry } from "../../../src/fragment/store.js";
-import { decodeWindowEntry } from "../../../src/fragment/window.js";
-import { prepareIndexes } from "../../../src/indexes/entries.js";
+import type { ReplicaStatus } from "../../../src/api/protocol/control.js";
+import { decodePeerRequest } from "../../../src/api/protocol/peer.js";
+import { defaultTiming } from "../../../src/base/config/limits.js";
+import { protocolVersion } from "../../../src/base/config/versions.js";
 import type {
   Actor,
   AppendOutcome,
@@ -33,26 +19,40 @@ import type {
   ReplyTo,
   StoreRead,
   WorldMessage,
-} from "../../../src/kernel/effect.js";
-import type { Fault } from "../../../src/kernel/fault.js";
-import { Kernel, type Outward, type World } from "../../../src/kernel/kernel.js";
-import { seededRandom } from "../../../src/kernel/random.js";
-import { countingTickets } from "../../../src/kernel/tickets.js";
-import { SharedReader } from "../../../src/log/shared-reader.js";
-import { SharedWriter } from "../../../src/log/shared-writer.js";
-import { isSharedLog, streams, subjects } from "../../../src/names/subjects.js";
-import type { ReplicaStatus } from "../../../src/protocol/control.js";
-import { decodePeerRequest } from "../../../src/protocol/peer.js";
-import { decodeDocument, encodeDocument } from "../../../src/query/document.js";
-import type { Op, OpResult } from "../../../src/query/exec.js";
-import type { ReadLevel, WriteAct } from "../../../src/query/query.js";
-import { positionOf } from "../../../src/table/key.js";
-import type { IndexDef, Position, TableDef } from "../../../src/table/table.js";
+} from "../../../src/base/kernel/effect.js";
+import type { Fault } from "../../../src/base/kernel/fault.js";
+import { Kernel, type Outward, type World } from "../../../src/base/kernel/kernel.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
+import { countingTickets } from "../../../src/base/kernel/tickets.js";
+import { isSharedLog, streams, subjects } from "../../../src/base/names/subjects.js";
+import { type ChunksRequest, chunksJob, readChunks } from "../../../src/data/fragment/chunk-reader.js";
+import { defaultCopyBounds } from "../../../src/data/fragment/copy-rate.js";
+import { type DigestRequest, digestJob, digestTree } from "../../../src/data/fragment/digest.js";
+import {
+  indexesRange,
+  lsnOfWindowKey,
+  metadataKey,
+  rowKey,
+  tablePrefix,
+  windowRange,
+} from "../../../src/data/fragment/layout.js";
+import { decodeRecord } from "../../../src/data/fragment/record.js";
+import { decodeReplicaMetadata } from "../../../src/data/fragment/replica.js";
+import type { Compression, Store, StoreEntry } from "../../../src/data/fragment/store.js";
+import { decodeWindowEntry } from "../../../src/data/fragment/window.js";
+import { prepareIndexes } from "../../../src/data/indexes/entries.js";
+import { decodeDocument, encodeDocument } from "../../../src/data/query/document.js";
+import type { Op, OpResult } from "../../../src/data/query/exec.js";
+import type { ReadLevel, WriteAct } from "../../../src/data/query/query.js";
+import { positionOf } from "../../../src/data/table/key.js";
+import type { IndexDef, Position, TableDef } from "../../../src/data/table/table.js";
+import { SharedReader } from "../../../src/replication/log/shared-reader.js";
+import { SharedWriter } from "../../../src/replication/log/shared-writer.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
 import { SimCache } from "../../sim/cache.js";
 import { SimStore } from "../../sim/store.js";
-import { indexFaults } from "../../src/indexes/agree.js";
+import { indexFaults } from "../../src/data/indexes/agree.js";
 
 export const fragment = 16;
 /** The fragment that a split creates. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { ScanScheduler } from "../../../actors/shard/scan-scheduler.js";
-import type { Effects } from "../../../src/kernel/effect.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
 
 const idsOf = (effects: Effects): number[] =>
   effects.flatMap((effect) => (effect.kind === "tell" && "id" in effect.message ? Number(effect.message.id) : []));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { LogRecord } from "../../../src/kernel/effect.js";
+import type { LogRecord } from "../../../src/base/kernel/effect.js";
 import { type FakeLog, put, servingAlone, write } from "./replica-world.js";
 
 /** A primary with four data records after its marker. */

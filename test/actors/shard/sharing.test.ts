@@ -1,9 +1,9 @@
 // Records in shared messages must be readable, and a new primary must fence them like any others (I3).
 
 import assert from "node:assert/strict";
-import { decodeRecord } from "../../../src/fragment/record.js";
-import { decodeShared, released } from "../../../src/log/shared-message.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { decodeRecord } from "../../../src/data/fragment/record.js";
+import { decodeShared, released } from "../../../src/replication/log/shared-message.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
 import { anchorMessages, FakeLog, Node, put } from "./replica-world.js";

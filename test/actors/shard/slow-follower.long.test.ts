@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { isFields } from "../../../src/kernel/fields.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
+import { isFields } from "../../../src/base/kernel/fields.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
 import { nodes, SmallCluster } from "../node/small-cluster.js";
 
 describe("shard: a follower that applies the log slowly", () => {

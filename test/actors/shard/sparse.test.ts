@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Op, OpResult } from "../../../src/query/exec.js";
+import type { Op, OpResult } from "../../../src/data/query/exec.js";
 import { type Ask, at, FakeLog, finish, get, Node, put, write } from "./replica-world.js";
 
 const rows = 600;

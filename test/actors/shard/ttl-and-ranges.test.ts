@@ -1,8 +1,8 @@
 // Deletion of expired rows beside splits, merges and locks, and the repair of what version 0.2 got wrong there.
 
 import assert from "node:assert/strict";
-import { decodeRecord, encodeRecord, noChanges, type RecordBody } from "../../../src/fragment/record.js";
-import type { Op } from "../../../src/query/exec.js";
+import { decodeRecord, encodeRecord, noChanges, type RecordBody } from "../../../src/data/fragment/record.js";
+import type { Op } from "../../../src/data/query/exec.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
 import { SmallCluster } from "../node/small-cluster.js";

@@ -1,7 +1,7 @@
 // A replica that cannot decode the end of its log does not know the current rows, and must not serve any.
 
 import assert from "node:assert/strict";
-import { subjects } from "../../../src/names/subjects.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import { FakeLog, finish, get, Node, put, servingAlone } from "./replica-world.js";
 
 /** The last write of `n1` is in a shared message that cannot be decoded. */

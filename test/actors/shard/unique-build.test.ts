@@ -1,10 +1,10 @@
 // Building and enforcing unique indexes beside TTL, transactions, restarts, lagging followers and moves.
 
 import assert from "node:assert/strict";
-import { requiredClaimChanges } from "../../../src/query/claims.js";
-import type { Op } from "../../../src/query/exec.js";
-import type { IndexDef } from "../../../src/table/table.js";
-import { idOf } from "../../src/fragment/memory-fragment.js";
+import { requiredClaimChanges } from "../../../src/data/query/claims.js";
+import type { Op } from "../../../src/data/query/exec.js";
+import type { IndexDef } from "../../../src/data/table/table.js";
+import { idOf } from "../../src/data/fragment/memory-fragment.js";
 import { outcomeOf } from "./phases.js";
 import { at, fragment, Node, servingAlone, write } from "./replica-world.js";
 

@@ -1,8 +1,8 @@
 // A watcher's position against a log that was rolled back, truncated or trimmed.
 
 import assert from "node:assert/strict";
-import { decodeDocument } from "../../../src/query/document.js";
-import type { Op } from "../../../src/query/exec.js";
+import { decodeDocument } from "../../../src/data/query/document.js";
+import type { Op } from "../../../src/data/query/exec.js";
 import { FakeLog, Node, put, servingAlone } from "./replica-world.js";
 
 type Place = Pick<Extract<Op, { op: "changes" }>, "afterLsn" | "afterSeq" | "hashes">;

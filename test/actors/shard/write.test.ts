@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { limits } from "../../../src/config/limits.js";
-import { versionOf } from "../../../src/fragment/record.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { versionOf } from "../../../src/data/fragment/record.js";
 import { fragment, get, put, servingAlone, write } from "./replica-world.js";
 
 describe("shard: writes", () => {

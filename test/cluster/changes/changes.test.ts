@@ -9,7 +9,7 @@ import fc from "fast-check";
 import { AckPolicy, connect as connectNats, type JsMsg, type NatsConnection } from "nats";
 import { type Client, type EmbeddedCluster, startCluster } from "../../../cluster/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
-import { changeSubject } from "../../../src/protocol/change-subjects.js";
+import { changeSubject } from "../../../src/api/protocol/change-subjects.js";
 import { hangMs } from "../../hang.js";
 
 describe("the subject of a key", () => {

@@ -3,7 +3,7 @@ import { rejections } from "../../../actors/router/overload/rejections.js";
 import { createCall } from "../../../cluster/client/call.js";
 import { Admin, type FaultError, Table } from "../../../cluster/client/index.js";
 import { createTracedCall } from "../../../cluster/client/traced-call.js";
-import { fault } from "../../../src/kernel/fault.js";
+import { fault } from "../../../src/base/kernel/fault.js";
 
 describe("client: calls", () => {
   it("throw errors whose stack trace includes the caller", async () => {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createCall, type Fields } from "../../../cluster/client/call.js";
 import { createClient } from "../../../cluster/client/client.js";
-import { type FaultCode, fault } from "../../../src/kernel/fault.js";
+import { type FaultCode, fault } from "../../../src/base/kernel/fault.js";
 
 describe("long operations of the library", () => {
   const realNow = performance.now;

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { createCall, type Fields } from "../../../cluster/client/call.js";
 import { type Client, createClient } from "../../../cluster/client/client.js";
 import { retryingAsk } from "../../../cluster/client/retrying-ask.js";
-import type { AskOutcome } from "../../../src/kernel/effect.js";
-import { type FaultCode, fault } from "../../../src/kernel/fault.js";
+import type { AskOutcome } from "../../../src/base/kernel/effect.js";
+import { type FaultCode, fault } from "../../../src/base/kernel/fault.js";
 
 /** Answers requests in order and records their bodies. */
 function scripted(answers: (Fields | FaultCode)[], bodies: Fields[] = []): Client {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { openEdgeWorld } from "../../../cluster/client/edge-world.js";
 import { createBoundary } from "../../../cluster/platform/boundary.js";
-import { pack } from "../../../src/kernel/msgpack.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 
 describe("the client library's router", () => {
   it("emits one warning for repeated replies that it rejects", async () => {

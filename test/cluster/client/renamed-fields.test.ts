@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Admin, Cluster, type MoveWish } from "../../../cluster/client/index.js";
-import { decodePolicy } from "../../../src/config/policy.js";
+import { decodePolicy } from "../../../src/base/config/policy.js";
 
 describe("renamed public fields", () => {
   it("send the same request under both names", async () => {

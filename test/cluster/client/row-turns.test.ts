@@ -5,7 +5,7 @@ import type { Call, Fields } from "../../../cluster/client/call.js";
 import { createRowTurns } from "../../../cluster/client/row-turns.js";
 import { runTransaction, type Transaction } from "../../../cluster/client/transaction.js";
 import { FaultError } from "../../../cluster/platform/fault-error.js";
-import { fault } from "../../../src/kernel/fault.js";
+import { fault } from "../../../src/base/kernel/fault.js";
 
 const functions = 30;
 

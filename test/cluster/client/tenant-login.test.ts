@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { connect } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { maxRejectedLogins } from "../../../cluster/runtime/connection.js";
-import { tenantUserOf } from "../../../src/tenant/credential.js";
+import { tenantUserOf } from "../../../src/api/tenant/credential.js";
 import { hangMs } from "../../hang.js";
 import { ScriptedServer } from "../runtime/scripted-server.js";
 

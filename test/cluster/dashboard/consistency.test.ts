@@ -3,8 +3,8 @@ import type { PlanAction, PlanInfo } from "../../../cluster/client/index.js";
 import { nodeOutlook, withoutStarted } from "../../../cluster/dashboard/outlook.js";
 import { createCapacityHistory } from "../../../cluster/monitoring/collector/capacity-history.js";
 import { planSummary } from "../../../cluster/monitoring/messages/health.js";
-import { assessHealth } from "../../../src/health/verdict.js";
-import { saturated } from "../../src/health/nodes.js";
+import { assessHealth } from "../../../src/control/health/verdict.js";
+import { saturated } from "../../src/control/health/nodes.js";
 
 function planWith(risk: number): PlanInfo {
   return {

@@ -6,13 +6,13 @@ import { heatMapOf } from "../../../cluster/dashboard/heat/heat-map.js";
 import { rangeLabel } from "../../../cluster/dashboard/heat/labels.js";
 import { joinedForecast, plannedLine } from "../../../cluster/dashboard/timeline.js";
 import { createFragmentHistory, type FragmentHistory } from "../../../cluster/monitoring/collector/fragment-history.js";
-import { syntheticSources } from "../../../scripts/lab/live/synthetic-heat.js";
-import { joinBytes } from "../../../src/kernel/bytes.js";
-import { emptyView } from "../../../src/ledger/fold.js";
-import type { AbsorbedFragment } from "../../../src/ledger/reshape.js";
-import type { FragmentView } from "../../../src/ledger/view.js";
-import type { KeyValue, TableDef } from "../../../src/table/table.js";
-import { keyWriter, writeKeyValue, writtenBytes } from "../../../src/table/tuple.js";
+import { joinBytes } from "../../../src/base/kernel/bytes.js";
+import { emptyView } from "../../../src/control/ledger/fold.js";
+import type { AbsorbedFragment } from "../../../src/control/ledger/reshape.js";
+import type { FragmentView } from "../../../src/control/ledger/view.js";
+import type { KeyValue, TableDef } from "../../../src/data/table/table.js";
+import { keyWriter, writeKeyValue, writtenBytes } from "../../../src/data/table/tuple.js";
+import { syntheticSources } from "../../../tools/lab/live/synthetic-heat.js";
 
 const table: TableDef = { id: 1, name: "t", partitioning: "range", key: { partition: "string" }, replicas: 1 };
 

@@ -11,7 +11,7 @@ import {
   startCluster,
   type TransactionTable,
 } from "../../../cluster/index.js";
-import { seededRandom } from "../../../src/kernel/random.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
 
 const patient = { deadlineMs: 60_000 };
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);

@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { headers, connect as natsConnect } from "nats";
 import { faultIn } from "../../../actors/router/faults.js";
 import { type Client, type EmbeddedCluster, startCluster } from "../../../cluster/index.js";
-import { emptyBytes } from "../../../src/kernel/bytes.js";
-import { pack, unpack } from "../../../src/kernel/msgpack.js";
-import { encodeExec } from "../../../src/protocol/exec-codec.js";
-import type { Phase } from "../../../src/query/phase.js";
-import type { WriteAct } from "../../../src/query/query.js";
+import { encodeExec } from "../../../src/api/protocol/exec-codec.js";
+import { emptyBytes } from "../../../src/base/kernel/bytes.js";
+import { pack, unpack } from "../../../src/base/kernel/msgpack.js";
+import type { Phase } from "../../../src/data/query/phase.js";
+import type { WriteAct } from "../../../src/data/query/query.js";
 import { must } from "../../results.js";
 
 describe("transactions of restricted users", function () {

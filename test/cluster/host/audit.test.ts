@@ -4,7 +4,7 @@ import { type AuditNote, createAudit } from "../../../cluster/host/api/audit.js"
 import type { LogFields } from "../../../cluster/platform/log.js";
 import type { Answer, Inbox } from "../../../cluster/runtime/inbox.js";
 import { incomingOf } from "../../../cluster/runtime/incoming.js";
-import { pack } from "../../../src/kernel/msgpack.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
 
 /** JetStream reports an error in an ordinary reply. */
 const saying = (body: object): Answer => ({

@@ -11,7 +11,7 @@ import { authCallout } from "../../../cluster/nats-server/roles.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { seatAccount } from "../../../cluster/runtime/client-subjects.js";
 import { type Connection, maxRejectedLogins, openConnection } from "../../../cluster/runtime/connection.js";
-import { tenantUserOf } from "../../../src/tenant/credential.js";
+import { tenantUserOf } from "../../../src/api/tenant/credential.js";
 import { hangMs } from "../../hang.js";
 import { must, refused } from "../../results.js";
 import { Bench } from "../nats-server/support.js";

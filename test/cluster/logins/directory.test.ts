@@ -18,8 +18,8 @@ import {
 import { adoptUsers } from "../../../cluster/logins/users-file.js";
 import { maxUsers, seatLimits, seatNumbers } from "../../../cluster/nats-server/accounts.js";
 import { tenantKeysOf } from "../../../cluster/nats-server/tenant-keys.js";
-import { maxCredentialLifetimeMs } from "../../../src/ledger/revocations.js";
-import { savedLogins } from "../../../src/protocol/user-operations.js";
+import { savedLogins } from "../../../src/api/protocol/user-operations.js";
+import { maxCredentialLifetimeMs } from "../../../src/control/ledger/revocations.js";
 import { must, refused } from "../../results.js";
 
 const given: Circumstances = { nowMs: 1000, configured: ["fixed"], emptySeats: new Set() };

@@ -8,9 +8,9 @@ import { movesStreamsSafely } from "../../../cluster/nats-server/server-version.
 import { until } from "../../../cluster/nats-server/until.js";
 import { republishOf } from "../../../cluster/runtime/stored-copies.js";
 import type { RunningCluster } from "../../../cluster/supervisor/running.js";
-import { forEachOf } from "../../../scripts/lab/live/loops.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import { forEachOf } from "../../../tools/lab/live/loops.js";
 import { hangMs } from "../../hang.js";
 import { startSmall } from "./external-server.js";
 import { ServerGroup } from "./server-group.js";

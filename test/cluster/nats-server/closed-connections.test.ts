@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { maxClosedConnections } from "../../../cluster/nats-server/config.js";
 import { serverFolder } from "../../../cluster/nats-server/disks.js";
 import { until } from "../../../cluster/nats-server/until.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
 import { hangMs } from "../../hang.js";
 import { Bench } from "./support.js";
 

@@ -14,7 +14,7 @@ import { until } from "../../../cluster/nats-server/until.js";
 import { startCluster } from "../../../cluster/supervisor/cluster.js";
 import { decodeOptions } from "../../../cluster/supervisor/options.js";
 import type { RunningCluster } from "../../../cluster/supervisor/running.js";
-import type { Result } from "../../../src/kernel/fault.js";
+import type { Result } from "../../../src/base/kernel/fault.js";
 import { hangMs } from "../../hang.js";
 import { type Bench, unwrap } from "./support.js";
 

@@ -8,7 +8,7 @@ import { findBinary } from "../../../cluster/nats-server/binary.js";
 import { freePorts } from "../../../cluster/nats-server/ports.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { clusterIdKey } from "../../../cluster/runtime/streams.js";
-import { streams } from "../../../src/names/subjects.js";
+import { streams } from "../../../src/base/names/subjects.js";
 import { hangMs } from "../../hang.js";
 import { accountWith, doctor, externalServer, startSmall } from "./external-server.js";
 import { Bench, faultOf, unwrap } from "./support.js";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { connect, type NatsConnection } from "nats";
 import { type Engine, type EngineOptions, startNatsServer } from "../../../cluster/nats-server/nats-server.js";
 import { silentLog } from "../../../cluster/platform/log.js";
-import type { Fault, Result } from "../../../src/kernel/fault.js";
+import type { Fault, Result } from "../../../src/base/kernel/fault.js";
 
 export class Bench {
   private readonly closers: (() => Promise<unknown>)[] = [];

@@ -5,8 +5,8 @@ import { configText } from "../../../cluster/nats-server/config.js";
 import { loadCredentials, writePrivate } from "../../../cluster/nats-server/credentials.js";
 import { permissionsOf } from "../../../cluster/nats-server/roles.js";
 import { publishOf } from "../../../cluster/nats-server/users.js";
-import { innerUsers } from "../../../src/names/users.js";
-import { isOperation, operations } from "../../../src/protocol/operations.js";
+import { isOperation, operations } from "../../../src/api/protocol/operations.js";
+import { innerUsers } from "../../../src/base/names/users.js";
 import { Bench, unwrap } from "./support.js";
 
 const userWish = operations.addUser.body;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { open } from "lmdb";
 import { scaleByCommand } from "../../../cluster/scaling/command.js";
 import { openProcess } from "../../../cluster/supervisor/processes/process-handle.js";
-import { processTreeOf } from "../../../scripts/lab/live/processes.js";
+import { processTreeOf } from "../../../tools/lab/live/processes.js";
 import { Bench } from "../nats-server/support.js";
 
 /** A descriptor may be closed during the listing, which makes `ls` fail. */

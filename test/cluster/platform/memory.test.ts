@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { groupLimitMiB, memoryError, memoryLimitMiB, planMemory } from "../../../cluster/platform/memory.js";
 import { openProcess } from "../../../cluster/supervisor/processes/process-handle.js";
 import { openThread } from "../../../cluster/supervisor/processes/thread-handle.js";
-import { limits } from "../../../src/config/limits.js";
+import { limits } from "../../../src/base/config/limits.js";
 
 const MiB = 1024 * 1024;
 const counts = { nodes: 3, routers: 1, natsServers: 1 };

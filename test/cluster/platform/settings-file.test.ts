@@ -8,7 +8,7 @@ import { connect, type FaultError } from "../../../cluster/client/index.js";
 import { readSettings } from "../../../cluster/platform/settings-file.js";
 import { readCredentials } from "../../../cluster/runtime/credentials-file.js";
 import { addressOfUrl } from "../../../cluster/runtime/nats-url.js";
-import type { Result } from "../../../src/kernel/fault.js";
+import type { Result } from "../../../src/base/kernel/fault.js";
 
 const secret = "s3cretpass";
 

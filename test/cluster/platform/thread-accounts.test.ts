@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { openCpuGauge } from "../../../cluster/platform/cpu-gauge.js";
 import { ThreadAccounts } from "../../../cluster/platform/thread-accounts.js";
-import { type AvailableCpu, availableCpu } from "../../../src/load/resources.js";
+import { type AvailableCpu, availableCpu } from "../../../src/prediction/load/resources.js";
 
 describe("the CPU time of a shared thread", () => {
   it("is divided by the time that each host's actors took, whenever the hosts read it", () => {

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { type BodyEncoding, decodeBody } from "../../../cluster/runtime/body.js";
-import type { FaultCode } from "../../../src/kernel/fault.js";
-import { pack } from "../../../src/kernel/msgpack.js";
-import { decodeQuery } from "../../../src/query/decode.js";
-import type { KeyType, TableDef } from "../../../src/table/table.js";
+import type { FaultCode } from "../../../src/base/kernel/fault.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import { decodeQuery } from "../../../src/data/query/decode.js";
+import type { KeyType, TableDef } from "../../../src/data/table/table.js";
 import { must, refused } from "../../results.js";
 
 const long = 9007199254740993n;

@@ -3,7 +3,7 @@
 
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import type { Random } from "../../../src/kernel/random.js";
+import type { Random } from "../../../src/base/kernel/random.js";
 
 export interface Passing {
   readonly isToServer: boolean;

@@ -4,16 +4,16 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { rowOf } from "../../../actors/router/rows.js";
 import { type BodyEncoding, decodeBody, encodeAnswer } from "../../../cluster/runtime/body.js";
-import { toHex } from "../../../src/kernel/bytes.js";
-import { type Fields, fieldsOf } from "../../../src/kernel/fields.js";
-import { decodeQuery } from "../../../src/query/decode.js";
-import { decodeDocument } from "../../../src/query/document.js";
-import { matches } from "../../../src/query/filter.js";
-import type { WriteStep } from "../../../src/query/query.js";
-import type { TableDef } from "../../../src/table/table.js";
+import { toHex } from "../../../src/base/kernel/bytes.js";
+import { type Fields, fieldsOf } from "../../../src/base/kernel/fields.js";
+import { decodeQuery } from "../../../src/data/query/decode.js";
+import { decodeDocument } from "../../../src/data/query/document.js";
+import { matches } from "../../../src/data/query/filter.js";
+import type { WriteStep } from "../../../src/data/query/query.js";
+import type { TableDef } from "../../../src/data/table/table.js";
 import { hash } from "../../actors/router/scripted-world.js";
 import { must } from "../../results.js";
-import { documents, text, values } from "../../src/query/values.js";
+import { documents, text, values } from "../../src/data/query/values.js";
 
 const table: TableDef = { id: 1, name: "t", partitioning: "hash", key: { partition: "any", sort: "any" }, replicas: 1 };
 const scalars = fc.oneof(

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { FrameReader } from "../../../cluster/runtime/frame-reader.js";
-import { type Random, seededRandom } from "../../../src/kernel/random.js";
+import { type Random, seededRandom } from "../../../src/base/kernel/random.js";
 
 interface Message {
   readonly subject: string;

@@ -9,9 +9,9 @@ import { until } from "../../../cluster/nats-server/until.js";
 import { type Connection, openConnection } from "../../../cluster/runtime/connection.js";
 import { createRequests, type Requests } from "../../../cluster/runtime/requests.js";
 import { returnAddress } from "../../../cluster/runtime/return-address.js";
-import type { Request } from "../../../src/kernel/effect.js";
-import { pack, unpack } from "../../../src/kernel/msgpack.js";
-import { subjects } from "../../../src/names/subjects.js";
+import type { Request } from "../../../src/base/kernel/effect.js";
+import { pack, unpack } from "../../../src/base/kernel/msgpack.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import { hangMs } from "../../hang.js";
 import { unwrap, WorldBench } from "./support.js";
 

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import type { Msg, Subscription } from "nats";
 import { withLeaderChanges } from "../../../cluster/runtime/leader-changes.js";
 import type { AppendRequest, LogStreams } from "../../../cluster/runtime/log.js";
-import type { AppendOutcome } from "../../../src/kernel/effect.js";
-import { streams } from "../../../src/names/subjects.js";
+import type { AppendOutcome } from "../../../src/base/kernel/effect.js";
+import { streams } from "../../../src/base/names/subjects.js";
 
 describe("a new stream leader", () => {
   it("ends the waiting appends of its stream once, with an unknown outcome", () => {

@@ -11,8 +11,8 @@ import {
   lacksRoom,
   wantedStreams,
 } from "../../../cluster/runtime/streams.js";
-import type { AppendOutcome } from "../../../src/kernel/effect.js";
-import { streams } from "../../../src/names/subjects.js";
+import type { AppendOutcome } from "../../../src/base/kernel/effect.js";
+import { streams } from "../../../src/base/names/subjects.js";
 import { hangMs } from "../../hang.js";
 import { type Calls, group0, options, unwrap, WorldBench, wordsOf } from "./support.js";
 

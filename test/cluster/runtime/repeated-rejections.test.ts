@@ -5,8 +5,8 @@ import { headers, type Msg, type NatsConnection } from "nats";
 import { rejections } from "../../../actors/router/overload/rejections.js";
 import { openService } from "../../../cluster/host/api/service.js";
 import { createRequests, type Requests } from "../../../cluster/runtime/requests.js";
-import { unpack } from "../../../src/kernel/msgpack.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { unpack } from "../../../src/base/kernel/msgpack.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import { hangMs } from "../../hang.js";
 import { unwrap, WorldBench } from "./support.js";
 

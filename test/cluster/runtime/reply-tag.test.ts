@@ -9,11 +9,11 @@ import { until } from "../../../cluster/nats-server/until.js";
 import { type Connection, openConnection } from "../../../cluster/runtime/connection.js";
 import { tagHeader } from "../../../cluster/runtime/reply-tag.js";
 import { createRequests, type Requests } from "../../../cluster/runtime/requests.js";
-import { SocketClient } from "../../../scripts/lab/load/socket-client.js";
-import type { AskOutcome, Request } from "../../../src/kernel/effect.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { pack, unpack } from "../../../src/kernel/msgpack.js";
-import { subjects } from "../../../src/names/subjects.js";
+import type { AskOutcome, Request } from "../../../src/base/kernel/effect.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { pack, unpack } from "../../../src/base/kernel/msgpack.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { SocketClient } from "../../../tools/lab/load/socket-client.js";
 import { hangMs } from "../../hang.js";
 import { unwrap, WorldBench } from "./support.js";
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { headers } from "nats";
 import { createRequests, type Requests } from "../../../cluster/runtime/requests.js";
-import { fault } from "../../../src/kernel/fault.js";
-import { unpack } from "../../../src/kernel/msgpack.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { fault } from "../../../src/base/kernel/fault.js";
+import { unpack } from "../../../src/base/kernel/msgpack.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import { hangMs } from "../../hang.js";
 import { unwrap, WorldBench } from "./support.js";
 

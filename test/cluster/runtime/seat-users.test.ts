@@ -7,7 +7,7 @@ import { clientSubjects, seatAccount } from "../../../cluster/runtime/client-sub
 import { type Connection, openConnection } from "../../../cluster/runtime/connection.js";
 import { type Incoming, openClientImports } from "../../../cluster/runtime/incoming.js";
 import type { SeatTable } from "../../../cluster/runtime/seat-users.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import { hangMs } from "../../hang.js";
 import { unwrap, WorldBench } from "./support.js";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { until } from "../../../cluster/nats-server/until.js";
 import { upgradeStreams } from "../../../cluster/runtime/stream-upgrade.js";
 import { ensureStreams } from "../../../cluster/runtime/streams.js";
-import { streams } from "../../../src/names/subjects.js";
+import { streams } from "../../../src/base/names/subjects.js";
 import { hangMs } from "../../hang.js";
 import { options, unwrap, WorldBench } from "./support.js";
 

@@ -12,8 +12,8 @@ import {
   type StreamsOptions,
 } from "../../../cluster/runtime/streams.js";
 import { Tails } from "../../../cluster/runtime/tails.js";
-import type { AppendOutcome, ReadOutcome, StreamOutcome, WorldMessage } from "../../../src/kernel/effect.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
+import type { AppendOutcome, ReadOutcome, StreamOutcome, WorldMessage } from "../../../src/base/kernel/effect.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
 import { Bench, unwrap } from "../nats-server/support.js";
 
 export { unwrap } from "../nats-server/support.js";

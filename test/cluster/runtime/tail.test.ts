@@ -6,8 +6,8 @@ import type { Engine } from "../../../cluster/nats-server/nats-server.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import type { Connection } from "../../../cluster/runtime/connection.js";
 import { pullPrefix } from "../../../cluster/runtime/pull-loop.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
 import { hangMs } from "../../hang.js";
 import { WorldBench, wordsOf } from "./support.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createWorld, type HostWorld, longTurnMs, turnMs } from "../../../cluster/runtime/world.js";
-import type { Effects } from "../../../src/kernel/effect.js";
-import { seededRandom } from "../../../src/kernel/random.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
 import { options, WorldBench } from "./support.js";
 
 function work(ms: number): void {

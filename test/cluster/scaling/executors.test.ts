@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { type CommandLimits, scaleByCommand } from "../../../cluster/scaling/command.js";
 import { type OwnNodes, scaleOwnNodes } from "../../../cluster/scaling/own-nodes.js";
 import { type Figures, figuresIn } from "../../../cluster/scaling/scaler.js";
-import { fail, ok } from "../../../src/kernel/fault.js";
+import { fail, ok } from "../../../src/base/kernel/fault.js";
 
 const calm: Figures = { nodes: 3, running: 3, scaled: 1, missing: 0, emptying: [], release: [], why: "because" };
 const going = new AbortController().signal;

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import type { ScaleApi } from "../../../cluster/scaling/kubernetes-api.js";
 import { joinGraceMs, podController } from "../../../cluster/scaling/pod-controller.js";
-import { fail, ok } from "../../../src/kernel/fault.js";
-import { podNode } from "../../../src/scaling/stateful-set.js";
+import { fail, ok } from "../../../src/base/kernel/fault.js";
+import { podNode } from "../../../src/prediction/scaling/stateful-set.js";
 
 function controlled(replicas: number) {
   const world = { replicas, version: 1, nowMs: 0, asked: [] as string[], meanwhile: (): void => undefined };

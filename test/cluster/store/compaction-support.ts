@@ -10,9 +10,9 @@ import { withStoreSnapshot } from "../../../cluster/runtime/workers/store-reader
 import { IoBudget } from "../../../cluster/store/io.js";
 import { type NodeStore, openStore } from "../../../cluster/store/store.js";
 import { tuning } from "../../../cluster/store/tuning.js";
-import type { Store } from "../../../src/fragment/store.js";
-import type { StoreClear, StoreWrite } from "../../../src/kernel/effect.js";
-import { ok } from "../../../src/kernel/fault.js";
+import type { StoreClear, StoreWrite } from "../../../src/base/kernel/effect.js";
+import { ok } from "../../../src/base/kernel/fault.js";
+import type { Store } from "../../../src/data/fragment/store.js";
 import { hangMs } from "../../hang.js";
 import { must } from "../../results.js";
 

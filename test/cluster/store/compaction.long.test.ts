@@ -9,10 +9,10 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type ComputeOutcome, createCompute } from "../../../cluster/runtime/workers/pool.js";
 import { type NodeStore, openStore } from "../../../cluster/store/store.js";
-import { SmallDisk } from "../../../scripts/lab/live/small-disk.js";
-import { digestJob } from "../../../src/fragment/digest.js";
-import { rowKey, rowValue } from "../../../src/fragment/layout.js";
-import { emptyReplica, metadataWrite } from "../../../src/fragment/replica.js";
+import { digestJob } from "../../../src/data/fragment/digest.js";
+import { rowKey, rowValue } from "../../../src/data/fragment/layout.js";
+import { emptyReplica, metadataWrite } from "../../../src/data/fragment/replica.js";
+import { SmallDisk } from "../../../tools/lab/live/small-disk.js";
 import { hangMs } from "../../hang.js";
 import { must } from "../../results.js";
 import {

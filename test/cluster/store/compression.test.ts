@@ -7,10 +7,10 @@ import { open } from "lmdb";
 import { bookkeeping } from "../../../cluster/store/identity.js";
 import { type NodeStore, openStore } from "../../../cluster/store/store.js";
 import type { Database } from "../../../cluster/store/transactions.js";
-import { orderKeyOf, orderOf } from "../../../scripts/lab/load/orders.js";
-import { rowKey, rowValue } from "../../../src/fragment/layout.js";
-import { type Store, salvage, walk } from "../../../src/fragment/store.js";
-import { pack } from "../../../src/kernel/msgpack.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import { rowKey, rowValue } from "../../../src/data/fragment/layout.js";
+import { type Store, salvage, walk } from "../../../src/data/fragment/store.js";
+import { orderKeyOf, orderOf } from "../../../tools/lab/load/orders.js";
 import { must } from "../../results.js";
 import {
   asJob,

@@ -3,9 +3,9 @@ import fc from "fast-check";
 import type { Bounds } from "../../../cluster/store/disk.js";
 import { Layer, lookUp } from "../../../cluster/store/overlay.js";
 import { rangeIn } from "../../../cluster/store/reads.js";
-import { rowValue } from "../../../src/fragment/layout.js";
-import { RowWrite } from "../../../src/fragment/row-write.js";
-import type { Bytes } from "../../../src/kernel/bytes.js";
+import type { Bytes } from "../../../src/base/kernel/bytes.js";
+import { rowValue } from "../../../src/data/fragment/layout.js";
+import { RowWrite } from "../../../src/data/fragment/row-write.js";
 
 describe("a layer of buffered commits", () => {
   it("reuses the memory of a replaced value", () => {

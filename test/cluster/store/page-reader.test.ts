@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PageReader, ReadError } from "../../../cluster/store/page-reader.js";
 import { tuning } from "../../../cluster/store/tuning.js";
-import { seededRandom } from "../../../src/kernel/random.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
 
 const { maxRunBytes, maxInFlight } = tuning.load;
 const contents = Buffer.from(Uint32Array.from({ length: maxRunBytes }, (_, at) => at).buffer);

@@ -8,12 +8,12 @@ import { IoBudget } from "../../../cluster/store/io.js";
 import { PageReader, ReadError } from "../../../cluster/store/page-reader.js";
 import { type NodeStore, openStore, type Snapshot } from "../../../cluster/store/store.js";
 import { tuning } from "../../../cluster/store/tuning.js";
-import { spanOf } from "../../../src/fragment/store.js";
-import { joinBytes } from "../../../src/kernel/bytes.js";
-import type { StoreRead } from "../../../src/kernel/effect.js";
-import type { Fault } from "../../../src/kernel/fault.js";
-import { type Random, seededRandom } from "../../../src/kernel/random.js";
-import { spareReadsOf } from "../../../src/load/disk.js";
+import { joinBytes } from "../../../src/base/kernel/bytes.js";
+import type { StoreRead } from "../../../src/base/kernel/effect.js";
+import type { Fault } from "../../../src/base/kernel/fault.js";
+import { type Random, seededRandom } from "../../../src/base/kernel/random.js";
+import { spanOf } from "../../../src/data/fragment/store.js";
+import { spareReadsOf } from "../../../src/prediction/load/disk.js";
 import { must } from "../../results.js";
 import { asJob, contentsOf, durably, eventually, evict, keyOf, rowsOf } from "./compaction-support.js";
 

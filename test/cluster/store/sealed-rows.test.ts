@@ -6,12 +6,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ComputeOutcome, createCompute } from "../../../cluster/runtime/workers/pool.js";
 import { type NodeStore, openStore } from "../../../cluster/store/store.js";
-import { readChunk } from "../../../src/fragment/chunk.js";
-import { type ChunkContents, type ChunksRequest, chunksJob } from "../../../src/fragment/chunk-reader.js";
-import { rowKey, rowRange, rowValue } from "../../../src/fragment/layout.js";
-import { emptyReplica, metadataWrite } from "../../../src/fragment/replica.js";
-import { emptyBytes } from "../../../src/kernel/bytes.js";
-import type { StoreWrite } from "../../../src/kernel/effect.js";
+import { emptyBytes } from "../../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../../src/base/kernel/effect.js";
+import { readChunk } from "../../../src/data/fragment/chunk.js";
+import { type ChunkContents, type ChunksRequest, chunksJob } from "../../../src/data/fragment/chunk-reader.js";
+import { rowKey, rowRange, rowValue } from "../../../src/data/fragment/layout.js";
+import { emptyReplica, metadataWrite } from "../../../src/data/fragment/replica.js";
 import { must } from "../../results.js";
 
 const [fragment, lsn, sourcePrefix, prefix] = [16, 5, 1, 0x80000001];

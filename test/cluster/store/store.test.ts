@@ -9,8 +9,8 @@ import { checkedEntry, checkedValue, withChecksum } from "../../../cluster/store
 import { bookkeeping, packRedo } from "../../../cluster/store/identity.js";
 import { Layer } from "../../../cluster/store/overlay.js";
 import { type NodeStore, openStore } from "../../../cluster/store/store.js";
-import { walk } from "../../../src/fragment/store.js";
-import type { Fault } from "../../../src/kernel/fault.js";
+import type { Fault } from "../../../src/base/kernel/fault.js";
+import { walk } from "../../../src/data/fragment/store.js";
 import { eventually } from "./compaction-support.js";
 
 const folders: string[] = [];

@@ -11,8 +11,8 @@ import { estimatedPauseMs, type Survey, unspread, unstored } from "../../../clus
 import { storeNodeCount, withStoredNodeCount } from "../../../cluster/supervisor/node-count.js";
 import { decodeOptions, optionsIn } from "../../../cluster/supervisor/options.js";
 import { idOf } from "../../../cluster/supervisor/plans.js";
-import { protocolVersion } from "../../../src/config/versions.js";
-import type { Result } from "../../../src/kernel/fault.js";
+import { protocolVersion } from "../../../src/base/config/versions.js";
+import type { Result } from "../../../src/base/kernel/fault.js";
 import { Bench, unwrap } from "../nats-server/support.js";
 
 const messageOf = (result: Result<unknown>): string => (result.ok ? "accepted" : result.fault.message);

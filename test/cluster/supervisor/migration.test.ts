@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { openDataDir } from "../../../cluster/supervisor/data-dir.js";
 import { type Migration, migrate } from "../../../cluster/supervisor/migration.js";
 import { decodeOptions } from "../../../cluster/supervisor/options.js";
-import type { Result } from "../../../src/kernel/fault.js";
+import type { Result } from "../../../src/base/kernel/fault.js";
 import { Bench, faultOf, unwrap } from "../nats-server/support.js";
 
 describe("data folder of another format", () => {

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import * as fc from "fast-check";
 import { nodeVersionError } from "../../../cluster/platform/version.js";
 import { decodeOptions } from "../../../cluster/supervisor/options.js";
-import { declaredOptions, hostSettingsOf, namedAsOptions } from "../../../src/options/derived.js";
+import { declaredOptions, hostSettingsOf, namedAsOptions } from "../../../src/api/options/derived.js";
 import { faultOf, unwrap } from "../nats-server/support.js";
 
 const bob = { user: "bob", pass: "long enough", publish: ["foreshard.query.>"] };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { startCluster } from "../../../cluster/index.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
 import { Bench } from "../nats-server/support.js";
 
 describe("scaling bounds set as a policy", function () {

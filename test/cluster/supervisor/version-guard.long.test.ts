@@ -12,11 +12,11 @@ import { checkClusterLayout, streamInfo } from "../../../cluster/runtime/streams
 import { requiredVersionKey, surveyVersions } from "../../../cluster/runtime/versions.js";
 import { openDataDir, raiseFormat } from "../../../cluster/supervisor/data-dir.js";
 import { openVersionGuard } from "../../../cluster/supervisor/version-guard.js";
-import { protocolVersion } from "../../../src/config/versions.js";
-import type { AppendOutcome } from "../../../src/kernel/effect.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { pack } from "../../../src/kernel/msgpack.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
+import { protocolVersion } from "../../../src/base/config/versions.js";
+import type { AppendOutcome } from "../../../src/base/kernel/effect.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
 import { faultOf } from "../nats-server/support.js";
 import { unwrap, WorldBench } from "../runtime/support.js";
 

@@ -58,7 +58,7 @@ export async function surfaceOf(checkout: string): Promise<string[]> {
     export: exportNames(built("cluster/index.d.ts")),
     method: methodNames(await load("cluster/index.js"), textBelow(built("cluster/client"), ".d.ts")),
     metric: captures(textBelow(built("cluster"), ".js"), /"(foreshard_\w+)"/g),
-    error: Object.keys((await load("src/kernel/fault.js")).faultCodes),
+    error: Object.keys((await load("src/base/kernel/fault.js")).faultCodes),
   };
   const names = Object.entries(byKind).flatMap(([kind, list]) => list.map((name) => `${kind} ${name}`));
   return [...new Set([...commandNames(await program(), "command"), ...names])].sort();

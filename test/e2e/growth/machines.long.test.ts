@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import { createTopology, removeTopology, topologyFor } from "../../../scripts/lab/hosts/networks.js";
+import { createTopology, removeTopology, topologyFor } from "../../../tools/lab/hosts/networks.js";
 import { Bench } from "../../cluster/nats-server/support.js";
 
 describe("from the defaults to three machines", () => {

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { Client } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
-import { hasEnded, killProcessTree } from "../../../scripts/lab/live/processes.js";
+import { hasEnded, killProcessTree } from "../../../tools/lab/live/processes.js";
 
 const scriptOf = (name: string): string => fileURLToPath(new URL(`../../../scripts/${name}.js`, import.meta.url));
 const limitMs = 150_000;

@@ -7,8 +7,8 @@ import { copyFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { AckPolicy, connect as connectNats, type JetStreamManager } from "nats";
 import { type Client, connect } from "../../../cluster/client/index.js";
-import { topologyFor } from "../../../scripts/lab/hosts/networks.js";
-import { bucket, S3Server } from "../../scripts/backup/storage/s3-server.js";
+import { topologyFor } from "../../../tools/lab/hosts/networks.js";
+import { bucket, S3Server } from "../../cluster/backup/storage/s3-server.js";
 import { eventually, Machine, Writer } from "./support.js";
 
 const [mark = "", root = ""] = process.argv.slice(2);

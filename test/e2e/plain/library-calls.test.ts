@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { Table } from "../../../cluster/client/table.js";
 import { TransactionTable } from "../../../cluster/client/transaction-table.js";
-import { dataOperationNames } from "../../../src/protocol/data-operations.js";
+import { dataOperationNames } from "../../../src/api/protocol/data-operations.js";
 import { libraryCalls } from "./library-calls.js";
 
 /** Only the declaration file says which methods are private. */

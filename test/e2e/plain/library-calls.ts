@@ -4,8 +4,8 @@
 import assert from "node:assert/strict";
 import type { Client, Key, Table, Transaction, TransactionTable } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
-import { collect } from "../../../scripts/lab/combined/run.js";
-import type { DataOperationName } from "../../../src/protocol/data-operations.js";
+import type { DataOperationName } from "../../../src/api/protocol/data-operations.js";
+import { collect } from "../../../tools/lab/combined/run.js";
 import { hangMs } from "../../hang.js";
 
 /** The user may write `orders` and `stock` if it is a writer, and only read `prices`. */

@@ -5,8 +5,8 @@ import assert from "node:assert/strict";
 import { connect, headers, PermissionViolationError } from "@nats-io/transport-node";
 import { Packr } from "msgpackr";
 import type { Call, Fields } from "../../../cluster/client/call.js";
-import { plainCall } from "../../../scripts/lab/combined/plain-call.js";
-import { isDataOperation } from "../../../src/protocol/data-operations.js";
+import { isDataOperation } from "../../../src/api/protocol/data-operations.js";
+import { plainCall } from "../../../tools/lab/combined/plain-call.js";
 import { schemaError } from "../../scripts/schemas/published.js";
 
 export const contentTypes = ["application/msgpack", "application/json", "application/vnd.foreshard+json"] as const;

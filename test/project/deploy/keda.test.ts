@@ -5,8 +5,8 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseAllDocuments } from "yaml";
-import { decodePolicy } from "../../../src/config/policy.js";
-import { figuresOf } from "../../../src/scaling/order.js";
+import { decodePolicy } from "../../../src/base/config/policy.js";
+import { figuresOf } from "../../../src/prediction/scaling/order.js";
 
 const folder = fileURLToPath(new URL("../../../../docs/deploy/", import.meta.url));
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { currentBuild, scriptOf } from "../../../scripts/lab/upgrade/release.js";
+import { currentBuild, scriptOf } from "../../../tools/lab/upgrade/release.js";
 import { pageText } from "./pages.js";
 
 /** The lines of the shell blocks between a heading and the next one. */

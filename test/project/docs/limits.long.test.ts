@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import { limits } from "../../../src/config/limits.js";
-import type { Fields } from "../../../src/kernel/fields.js";
+import { limits } from "../../../src/base/config/limits.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
 import { SimulatedCluster } from "../../actors/router/simulated-cluster.js";
-import { times } from "../../src/query/costly.js";
+import { times } from "../../src/data/query/costly.js";
 import { codeIn, pageText, rowsIn } from "./pages.js";
 
 type Name = keyof typeof limits;

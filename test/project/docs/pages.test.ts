@@ -39,7 +39,7 @@ describe("manual", () => {
   });
 
   it("names only benchmarks and checks that exist", async () => {
-    const { programs } = await import(join(root, "scripts/run-programs.mjs"));
+    const { programs } = await import(join(root, "tools/lab/run-programs.mjs"));
     const named = pages.flatMap((page) => [...pageText(page).matchAll(/npm run (bench|check) -- ([a-z][a-z-]*)/g)]);
     assert.ok(named.length > 10, "too few commands found");
     for (const [line, group = "", name = ""] of named)

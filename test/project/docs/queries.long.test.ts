@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
-import type { Fields } from "../../../src/kernel/fields.js";
-import { changeOperators } from "../../../src/query/change.js";
-import { groupShape } from "../../../src/query/request.js";
+import type { Fields } from "../../../src/base/kernel/fields.js";
+import { changeOperators } from "../../../src/data/query/change.js";
+import { groupShape } from "../../../src/data/query/request.js";
 import { SimulatedCluster } from "../../actors/router/simulated-cluster.js";
-import { times } from "../../src/query/costly.js";
+import { times } from "../../src/data/query/costly.js";
 import { codeIn, pageText, rowsUnder } from "./pages.js";
 
 const page = pageText("docs/develop/queries.md");

@@ -1,8 +1,8 @@
 // The lists of docs/operate/security.md must match the code.
 
 import assert from "node:assert/strict";
-import { operationNames, operationOf } from "../../../src/protocol/operations.js";
-import { userOperations } from "../../../src/protocol/user-operations.js";
+import { operationNames, operationOf } from "../../../src/api/protocol/operations.js";
+import { userOperations } from "../../../src/api/protocol/user-operations.js";
 import { codeIn, pageText, rowsUnder } from "./pages.js";
 
 const page = pageText("docs/operate/security.md");

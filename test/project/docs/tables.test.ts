@@ -9,9 +9,9 @@ import { commandGroups } from "../../../scripts/cli/help.js";
 import { policyLines } from "../../../scripts/cli/policy-fields.js";
 import { program } from "../../../scripts/cli/program.js";
 import { optionsPage } from "../../../scripts/schemas/options.js";
-import { defaultPolicy, fixedNodes, policySchema, splitThresholds } from "../../../src/config/policy.js";
-import { currentPolicyName } from "../../../src/config/renamed-fields.js";
-import { defaultOverloadBudget, reactiveTarget } from "../../../src/scaling/settings.js";
+import { defaultPolicy, fixedNodes, policySchema, splitThresholds } from "../../../src/base/config/policy.js";
+import { currentPolicyName } from "../../../src/base/config/renamed-fields.js";
+import { defaultOverloadBudget, reactiveTarget } from "../../../src/prediction/scaling/settings.js";
 import { codeIn, pageText, root, rowsIn } from "./pages.js";
 
 const full = await program();

@@ -10,7 +10,7 @@ import {
 } from "../../../scripts/cli/arguments.js";
 import { UsageError } from "../../../scripts/cli/failure.js";
 import { positive } from "../../../scripts/cli/session.js";
-import { decodeFilter } from "../../../src/query/filter.js";
+import { decodeFilter } from "../../../src/data/query/filter.js";
 
 describe("command line: arguments", () => {
   it("parses keys as JSON if possible, otherwise as strings", () => {

@@ -7,9 +7,9 @@ import { conclusionOf } from "../../../scripts/cli/doctor.js";
 import { drainEffect, drainWarning } from "../../../scripts/cli/drain.js";
 import { fetchHealth } from "../../../scripts/cli/health.js";
 import { screenOf, type TopSnapshot } from "../../../scripts/cli/top-screen.js";
-import { assessHealth } from "../../../src/health/verdict.js";
-import { quietForecaster } from "../../../src/protocol/forecast.js";
-import { idle, saturated } from "../../src/health/nodes.js";
+import { quietForecaster } from "../../../src/api/protocol/forecast.js";
+import { assessHealth } from "../../../src/control/health/verdict.js";
+import { idle, saturated } from "../../src/control/health/nodes.js";
 
 const node = (id: string, state: "up" | "down" = "up") =>
   ({ id, zone: "z", weight: 1, state, draining: false, primaries: 1, replicas: 2 }) as const;

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { seededRandom } from "../../../src/kernel/random.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
 
 const command = fileURLToPath(new URL("../../../scripts/foreshard.js", import.meta.url));
 const startMs = Date.UTC(2026, 0, 1);

@@ -1,7 +1,7 @@
 // Files that other databases export keep their types, and different values stay different or are reported.
 
 import assert from "node:assert/strict";
-import { toExactJson } from "../../../src/query/json.js";
+import { toExactJson } from "../../../src/data/query/json.js";
 import { docs, numberKey, read, refused, types } from "./import-support.js";
 
 const long = "9007199254740993";

@@ -3,6 +3,9 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
+import { createRowCheck } from "../../../cluster/bulk/row-check.js";
+import { lossSince } from "../../../cluster/bulk/table-identity.js";
+import { createTableRule } from "../../../cluster/bulk/table-rules.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { textOfStream } from "../../../cluster/platform/text-file.js";
 import { openCsvRows } from "../../../scripts/cli/csv-rows.js";
@@ -10,12 +13,9 @@ import { cellTypes } from "../../../scripts/cli/csv-typing.js";
 import { UnreachableNames, withNestedFields } from "../../../scripts/cli/import-names.js";
 import { sniffed } from "../../../scripts/cli/import-source.js";
 import { openJsonRows } from "../../../scripts/cli/json-rows.js";
-import { createRowCheck } from "../../../scripts/rows/row-check.js";
-import { lossSince } from "../../../scripts/rows/table-identity.js";
-import { createTableRule } from "../../../scripts/rows/table-rules.js";
-import { limits } from "../../../src/config/limits.js";
-import { skippedEpochs } from "../../../src/kernel/lost-versions.js";
-import { filterIn } from "../../../src/query/decode-parts.js";
+import { limits } from "../../../src/base/config/limits.js";
+import { skippedEpochs } from "../../../src/base/kernel/lost-versions.js";
+import { filterIn } from "../../../src/data/query/decode-parts.js";
 import { codeIn, pageText, rowsUnder } from "../../project/docs/pages.js";
 import { docs, refused, textKey, types } from "./import-support.js";
 

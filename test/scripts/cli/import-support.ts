@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
+import type { SourceRow } from "../../../cluster/bulk/row-check.js";
 import { FaultError, type TableInfo } from "../../../cluster/client/index.js";
 import { textOfStream } from "../../../cluster/platform/text-file.js";
 import { openCsvRows } from "../../../scripts/cli/csv-rows.js";
@@ -9,7 +10,6 @@ import { type CellType, typesArgument } from "../../../scripts/cli/csv-typing.js
 import { UsageError } from "../../../scripts/cli/failure.js";
 import { openJsonRows } from "../../../scripts/cli/json-rows.js";
 import type { Source, SourceShape } from "../../../scripts/cli/source-rows.js";
-import type { SourceRow } from "../../../scripts/rows/row-check.js";
 
 export const textKey: TableInfo = {
   name: "load",

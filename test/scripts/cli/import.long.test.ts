@@ -11,8 +11,8 @@ import { gzipSync } from "node:zlib";
 import { type Client, type EmbeddedCluster, startCluster } from "../../../cluster/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { resumePath } from "../../../scripts/cli/resume-file.js";
+import { rowsOf } from "../../cluster/backup/support.js";
 import { hangMs } from "../../hang.js";
-import { rowsOf } from "../backup/support.js";
 
 const cli = fileURLToPath(new URL("../../../scripts/foreshard.js", import.meta.url));
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { decodeOptions } from "../../../cluster/supervisor/options.js";
 import { program } from "../../../scripts/cli/program.js";
-import { localPathError } from "../../../src/text/local-path.js";
+import { localPathError } from "../../../src/base/text/local-path.js";
 
 const rejection = /must be a local path, (not a URL|or a URL of the form s3:)/;
 

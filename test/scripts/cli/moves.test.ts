@@ -13,7 +13,7 @@ import {
   pastCells,
   pastHeads,
 } from "../../../scripts/cli/move-lines.js";
-import { formatDuration } from "../../../src/text/duration.js";
+import { formatDuration } from "../../../src/base/text/duration.js";
 
 const move: MoveInfo = {
   move: 3,

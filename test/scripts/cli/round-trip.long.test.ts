@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import fc from "fast-check";
+import type { SourceRow } from "../../../cluster/bulk/row-check.js";
+import { createRowCheck } from "../../../cluster/bulk/row-check.js";
 import type { KeyTypeName, Row, TableInfo } from "../../../cluster/client/index.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { textOfStream } from "../../../cluster/platform/text-file.js";
@@ -11,13 +13,11 @@ import { csvLines, type Lines } from "../../../scripts/cli/export-csv.js";
 import { arrayLines, ndjsonLines } from "../../../scripts/cli/export-json.js";
 import { openJsonRows } from "../../../scripts/cli/json-rows.js";
 import type { Source } from "../../../scripts/cli/source-rows.js";
-import type { SourceRow } from "../../../scripts/rows/row-check.js";
-import { createRowCheck } from "../../../scripts/rows/row-check.js";
-import { decodeDocument, encodeDocument } from "../../../src/query/document.js";
-import type { Document } from "../../../src/query/query.js";
-import type { KeyValue } from "../../../src/table/table.js";
+import { decodeDocument, encodeDocument } from "../../../src/data/query/document.js";
+import type { Document } from "../../../src/data/query/query.js";
+import type { KeyValue } from "../../../src/data/table/table.js";
 import { must } from "../../results.js";
-import { documents } from "../../src/query/values.js";
+import { documents } from "../../src/data/query/values.js";
 
 const plainTable: TableInfo = {
   name: "t",

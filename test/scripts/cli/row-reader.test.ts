@@ -1,9 +1,9 @@
 // Tests that export reads all pages in order despite transient errors.
 
 import assert from "node:assert/strict";
+import { readPages } from "../../../cluster/bulk/row-reader.js";
 import { FaultError, type Page, type PageOptions, type Row } from "../../../cluster/client/index.js";
-import { readPages } from "../../../scripts/rows/row-reader.js";
-import { type FaultCode, fault } from "../../../src/kernel/fault.js";
+import { type FaultCode, fault } from "../../../src/base/kernel/fault.js";
 
 const row = (n: number): Row<object> => ({ key: n, version: 1, doc: {} });
 

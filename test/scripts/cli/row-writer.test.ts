@@ -5,16 +5,16 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
+import { boundsOf } from "../../../cluster/bulk/fragment-map.js";
+import type { CheckedRow } from "../../../cluster/bulk/row-check.js";
+import { createRowWriter, type RowWriter, type RowWriterOptions } from "../../../cluster/bulk/row-writer.js";
+import { createSeenKeys } from "../../../cluster/bulk/seen-keys.js";
 import { FaultError, type Table } from "../../../cluster/client/index.js";
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { UsageError } from "../../../scripts/cli/failure.js";
 import { forget, markOf, readProgress, saveRows } from "../../../scripts/cli/resume-file.js";
-import { boundsOf } from "../../../scripts/rows/fragment-map.js";
-import type { CheckedRow } from "../../../scripts/rows/row-check.js";
-import { createRowWriter, type RowWriter, type RowWriterOptions } from "../../../scripts/rows/row-writer.js";
-import { createSeenKeys } from "../../../scripts/rows/seen-keys.js";
-import { type FaultCode, fault } from "../../../src/kernel/fault.js";
-import { hashRange, positionOf } from "../../../src/table/key.js";
+import { type FaultCode, fault } from "../../../src/base/kernel/fault.js";
+import { hashRange, positionOf } from "../../../src/data/table/key.js";
 import { must } from "../../results.js";
 
 interface Sent {

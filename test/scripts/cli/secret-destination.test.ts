@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { FaultError, type UserLogin } from "../../../cluster/client/index.js";
 import { withNewPassword } from "../../../scripts/cli/logins.js";
 import { openSecretFile } from "../../../scripts/cli/secret-destination.js";
-import { type FaultCode, fault } from "../../../src/kernel/fault.js";
+import { type FaultCode, fault } from "../../../src/base/kernel/fault.js";
 
 describe("the file for a password", () => {
   let folder = "";

@@ -2,7 +2,7 @@ import { doesNotMatch, equal, ok } from "node:assert/strict";
 import { cellText, jsonText } from "../../../scripts/cli/output.js";
 import { escaped, hasColour, visible, windowOf } from "../../../scripts/cli/terminal.js";
 import { screenOf, type TopSnapshot } from "../../../scripts/cli/top-screen.js";
-import { assessHealth } from "../../../src/health/verdict.js";
+import { assessHealth } from "../../../src/control/health/verdict.js";
 
 const steering = "evil\u001b[2J\u009b31m\u007f\r\n";
 const control = /\p{Cc}/u;

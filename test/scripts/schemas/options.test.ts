@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { configSchema } from "../../../scripts/schemas/options.js";
-import { declaredOptions, decodeValues, namedAsOptions } from "../../../src/options/derived.js";
+import { declaredOptions, decodeValues, namedAsOptions } from "../../../src/api/options/derived.js";
 
 describe("the schema of the configuration file", () => {
   function verdicts(file: Record<string, unknown>): boolean[] {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { schemaFolder } from "../../../scripts/schemas/documents.js";
-import { isFields } from "../../../src/kernel/fields.js";
+import { isFields } from "../../../src/base/kernel/fields.js";
 
 type File = "data.json" | "cluster.json";
 

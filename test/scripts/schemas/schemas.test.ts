@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { schemaDocuments } from "../../../scripts/schemas/documents.js";
-import { decodeBody, type OperationName } from "../../../src/protocol/operations.js";
-import { decodeQuery } from "../../../src/query/decode.js";
-import { encodeFilter } from "../../../src/query/filter.js";
-import { fromJson, toExactJson } from "../../../src/query/json.js";
-import type { TableDef } from "../../../src/table/table.js";
+import { decodeBody, type OperationName } from "../../../src/api/protocol/operations.js";
+import { decodeQuery } from "../../../src/data/query/decode.js";
+import { encodeFilter } from "../../../src/data/query/filter.js";
+import { fromJson, toExactJson } from "../../../src/data/query/json.js";
+import type { TableDef } from "../../../src/data/table/table.js";
 import { hash } from "../../actors/router/scripted-world.js";
-import { documents, filters } from "../../src/query/values.js";
+import { documents, filters } from "../../src/data/query/values.js";
 import { published, schemaError } from "./published.js";
 
 const table: TableDef = { id: 1, name: "t", partitioning: "range", key: { partition: "any" }, replicas: 1 };

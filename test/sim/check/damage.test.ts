@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { rowKey, tablePrefix } from "../../../src/fragment/layout.js";
-import { parkedWrite } from "../../../src/fragment/parked.js";
+import { rowKey, tablePrefix } from "../../../src/data/fragment/layout.js";
+import { parkedWrite } from "../../../src/data/fragment/parked.js";
 import { SimStore } from "../store.js";
 import { damagedKeys } from "./damage.js";
 

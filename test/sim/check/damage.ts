@@ -1,11 +1,11 @@
 // Checks that every flipped bit is detected, by a digest or a read, and repaired, and that intact replicas are never
 // reported as different. Parked rows belong to no replica, so their damage is due only when a replica reuses them.
 
-import type { CheckResult } from "../../../scripts/lab/consistency/history.js";
-import { rowRange } from "../../../src/fragment/layout.js";
-import { prefixOfParked, readParked } from "../../../src/fragment/parked.js";
-import { compareBytes } from "../../../src/kernel/bytes.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
+import { compareBytes } from "../../../src/base/kernel/bytes.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { rowRange } from "../../../src/data/fragment/layout.js";
+import { prefixOfParked, readParked } from "../../../src/data/fragment/parked.js";
+import type { CheckResult } from "../../../tools/lab/consistency/history.js";
 import type { SimStore } from "../store.js";
 import type { World } from "../world.js";
 

@@ -1,9 +1,9 @@
 // Checks that the maintained digests of a store equal those of its rows.
 
-import { allRows } from "../../../src/fragment/digest-buckets.js";
-import { bucketsIn, rangeDigest } from "../../../src/fragment/range-digests.js";
-import type { Store } from "../../../src/fragment/store.js";
-import { byteText, compareBytes, toHex } from "../../../src/kernel/bytes.js";
+import { byteText, compareBytes, toHex } from "../../../src/base/kernel/bytes.js";
+import { allRows } from "../../../src/data/fragment/digest-buckets.js";
+import { bucketsIn, rangeDigest } from "../../../src/data/fragment/range-digests.js";
+import type { Store } from "../../../src/data/fragment/store.js";
 import { testHash } from "../../hash.js";
 import type { Flip } from "../store.js";
 

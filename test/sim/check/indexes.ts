@@ -1,10 +1,10 @@
 // Checks that each replica's indexes match its rows.
 
-import type { CheckResult } from "../../../scripts/lab/consistency/history.js";
-import { metadataKey } from "../../../src/fragment/layout.js";
-import { decodeReplicaMetadata, isCompleteReplica } from "../../../src/fragment/replica.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { indexFaults } from "../../src/indexes/agree.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { metadataKey } from "../../../src/data/fragment/layout.js";
+import { decodeReplicaMetadata, isCompleteReplica } from "../../../src/data/fragment/replica.js";
+import type { CheckResult } from "../../../tools/lab/consistency/history.js";
+import { indexFaults } from "../../src/data/indexes/agree.js";
 import type { World } from "../world.js";
 
 export function checkIndexes(world: World, views: readonly ClusterView[]): CheckResult {

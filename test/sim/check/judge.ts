@@ -1,11 +1,11 @@
 // Runs all checkers after a simulation.
 
-import { checkAnswers } from "../../../scripts/lab/consistency/answers.js";
-import { checkFeeds, type Feed } from "../../../scripts/lab/consistency/feed.js";
-import type { CheckResult, Entry } from "../../../scripts/lab/consistency/history.js";
-import { checkLinearizable } from "../../../scripts/lab/consistency/linearizable.js";
-import { checkAppliedOnce, checkBatches, checkScans, checkStaleReads } from "../../../scripts/lab/consistency/reads.js";
-import type { Hash } from "../../../src/kernel/hash.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import { checkAnswers } from "../../../tools/lab/consistency/answers.js";
+import { checkFeeds, type Feed } from "../../../tools/lab/consistency/feed.js";
+import type { CheckResult, Entry } from "../../../tools/lab/consistency/history.js";
+import { checkLinearizable } from "../../../tools/lab/consistency/linearizable.js";
+import { checkAppliedOnce, checkBatches, checkScans, checkStaleReads } from "../../../tools/lab/consistency/reads.js";
 import type { Faults } from "../faults.js";
 import type { World } from "../world.js";
 import { checkDamage } from "./damage.js";

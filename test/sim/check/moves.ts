@@ -1,14 +1,14 @@
 // Checks that a move removes only its source replica, and only after a verification that exists in the data log.
 
-import type { CheckResult } from "../../../scripts/lab/consistency/history.js";
-import { decodeRecord } from "../../../src/fragment/record.js";
-import type { Hash } from "../../../src/kernel/hash.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import { emptyView, fold, replicaOn } from "../../../src/ledger/fold.js";
-import type { MoveView } from "../../../src/ledger/move.js";
-import { decodeLedgerRecord } from "../../../src/ledger/record.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { fragmentOfSubject, streams } from "../../../src/names/subjects.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import { fragmentOfSubject, streams } from "../../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { emptyView, fold, replicaOn } from "../../../src/control/ledger/fold.js";
+import type { MoveView } from "../../../src/control/ledger/move.js";
+import { decodeLedgerRecord } from "../../../src/control/ledger/record.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { decodeRecord } from "../../../src/data/fragment/record.js";
+import type { CheckResult } from "../../../tools/lab/consistency/history.js";
 import type { Witness } from "./witness.js";
 
 /** Record kinds by fragment and LSN. A rebase may reuse an LSN. */

@@ -1,10 +1,10 @@
 // Checks the data logs, including trimmed records: one writer per epoch, increasing epochs and an unbroken hash chain.
 
-import type { CheckResult } from "../../../scripts/lab/consistency/history.js";
-import { decodeRecord, type FragmentRecord, lsnBefore } from "../../../src/fragment/record.js";
-import { sameBytes } from "../../../src/kernel/bytes.js";
-import type { Hash } from "../../../src/kernel/hash.js";
-import { segmentOf } from "../../../src/names/log-segments.js";
+import { sameBytes } from "../../../src/base/kernel/bytes.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import { segmentOf } from "../../../src/base/names/log-segments.js";
+import { decodeRecord, type FragmentRecord, lsnBefore } from "../../../src/data/fragment/record.js";
+import type { CheckResult } from "../../../tools/lab/consistency/history.js";
 import type { Witness } from "./witness.js";
 
 interface Last {

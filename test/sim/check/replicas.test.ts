@@ -1,10 +1,10 @@
 // The simulator's timeout for copies must allow for the copy rate.
 
 import assert from "node:assert/strict";
-import { costBytes, createCopyRate, spend, waitMs } from "../../../src/fragment/copy-rate.js";
-import { windowKey, writeRowKey } from "../../../src/fragment/layout.js";
-import { emptyReplica } from "../../../src/fragment/replica.js";
-import { emptyBytes } from "../../../src/kernel/bytes.js";
+import { emptyBytes } from "../../../src/base/kernel/bytes.js";
+import { costBytes, createCopyRate, spend, waitMs } from "../../../src/data/fragment/copy-rate.js";
+import { windowKey, writeRowKey } from "../../../src/data/fragment/layout.js";
+import { emptyReplica } from "../../../src/data/fragment/replica.js";
 import { SimStore } from "../store.js";
 import { copyMs } from "./replicas.js";
 

@@ -1,8 +1,11 @@
 // Checks that all replicas of a fragment have the same rows, request ids and log position, and correct row counts.
 
-import type { CheckResult } from "../../../scripts/lab/consistency/history.js";
-import { costBytes } from "../../../src/fragment/copy-rate.js";
-import { isCovered } from "../../../src/fragment/index-coverage.js";
+import { joinBytes } from "../../../src/base/kernel/bytes.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import { partitionOfFragment } from "../../../src/base/names/subjects.js";
+import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
+import { costBytes } from "../../../src/data/fragment/copy-rate.js";
+import { isCovered } from "../../../src/data/fragment/index-coverage.js";
 import {
   fragmentOfKey,
   hasOrphansKey,
@@ -12,14 +15,11 @@ import {
   rowRange,
   tablePrefix,
   windowRange,
-} from "../../../src/fragment/layout.js";
-import { prefixOfParked, readParked } from "../../../src/fragment/parked.js";
-import { contains, intersect, sameRange } from "../../../src/fragment/range.js";
-import { decodeReplicaMetadata, isCompleteReplica, type Replica } from "../../../src/fragment/replica.js";
-import { joinBytes } from "../../../src/kernel/bytes.js";
-import type { Hash } from "../../../src/kernel/hash.js";
-import type { ClusterView, FragmentView } from "../../../src/ledger/view.js";
-import { partitionOfFragment } from "../../../src/names/subjects.js";
+} from "../../../src/data/fragment/layout.js";
+import { prefixOfParked, readParked } from "../../../src/data/fragment/parked.js";
+import { contains, intersect, sameRange } from "../../../src/data/fragment/range.js";
+import { decodeReplicaMetadata, isCompleteReplica, type Replica } from "../../../src/data/fragment/replica.js";
+import type { CheckResult } from "../../../tools/lab/consistency/history.js";
 import type { SimStore } from "../store.js";
 import type { World } from "../world.js";
 import { bucketFaults } from "./digests.js";

@@ -1,15 +1,15 @@
 // Checks that every replica of a row stores the request ids and results of its writes, through splits, merges, moves
 // and restarts (I5). The workload alone would rarely retry across such a change.
 
-import type { CheckResult, Entry } from "../../../scripts/lab/consistency/history.js";
-import { lsnOfWindowKey, metadataKey, windowRange } from "../../../src/fragment/layout.js";
-import { contains } from "../../../src/fragment/range.js";
-import { decodeRecord, versionOf } from "../../../src/fragment/record.js";
-import { decodeReplicaMetadata, isCompleteReplica } from "../../../src/fragment/replica.js";
-import { decodeWindowEntry } from "../../../src/fragment/window.js";
-import type { Hash } from "../../../src/kernel/hash.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import type { Position } from "../../../src/table/table.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { lsnOfWindowKey, metadataKey, windowRange } from "../../../src/data/fragment/layout.js";
+import { contains } from "../../../src/data/fragment/range.js";
+import { decodeRecord, versionOf } from "../../../src/data/fragment/record.js";
+import { decodeReplicaMetadata, isCompleteReplica } from "../../../src/data/fragment/replica.js";
+import { decodeWindowEntry } from "../../../src/data/fragment/window.js";
+import type { Position } from "../../../src/data/table/table.js";
+import type { CheckResult, Entry } from "../../../tools/lab/consistency/history.js";
 import type { SimStore } from "../store.js";
 import type { World } from "../world.js";
 import type { Witness } from "./witness.js";

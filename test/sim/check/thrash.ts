@@ -3,15 +3,15 @@
 //   the move is to stop shedding.
 // - A round moves at most the policy's share of the data, plus a margin because reported sizes are a heartbeat old.
 
-import type { CheckResult } from "../../../scripts/lab/consistency/history.js";
-import { metadataKey } from "../../../src/fragment/layout.js";
-import { decodeReplicaMetadata } from "../../../src/fragment/replica.js";
-import { emptyView, fold } from "../../../src/ledger/fold.js";
-import type { Move } from "../../../src/ledger/move.js";
-import { decodeLedgerRecord } from "../../../src/ledger/record.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { streams } from "../../../src/names/subjects.js";
-import { waivedText } from "../../../src/plan/explain.js";
+import { streams } from "../../../src/base/names/subjects.js";
+import { emptyView, fold } from "../../../src/control/ledger/fold.js";
+import type { Move } from "../../../src/control/ledger/move.js";
+import { decodeLedgerRecord } from "../../../src/control/ledger/record.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { waivedText } from "../../../src/control/plan/explain.js";
+import { metadataKey } from "../../../src/data/fragment/layout.js";
+import { decodeReplicaMetadata } from "../../../src/data/fragment/replica.js";
+import type { CheckResult } from "../../../tools/lab/consistency/history.js";
 import type { World } from "../world.js";
 
 /** What a planner did in one run. */

@@ -1,19 +1,19 @@
 // Replays the ledger and checks that each snapshot equals the view at its sequence (I9), that each term has one leader,
 // and that a deposed leader appends nothing (I8).
 
-import type { CheckResult } from "../../../scripts/lab/consistency/history.js";
-import type { Hash } from "../../../src/kernel/hash.js";
-import { emptyView, fold } from "../../../src/ledger/fold.js";
-import { decodeLedgerRecord } from "../../../src/ledger/record.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import { streams } from "../../../src/base/names/subjects.js";
+import { emptyView, fold } from "../../../src/control/ledger/fold.js";
+import { decodeLedgerRecord } from "../../../src/control/ledger/record.js";
 import {
   copyView,
   decodeSnapshotPart,
   joinSnapshot,
   type SnapshotPart,
   viewDigest,
-} from "../../../src/ledger/snapshot.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { streams } from "../../../src/names/subjects.js";
+} from "../../../src/control/ledger/snapshot.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import type { CheckResult } from "../../../tools/lab/consistency/history.js";
 import type { Witness } from "./witness.js";
 
 export interface Folded {

@@ -1,8 +1,8 @@
 // Collects every record stored during a run, including those that are later trimmed or lost.
 
-import { decodeShared, released } from "../../../src/log/shared-message.js";
-import { segmentOf, segmentStart } from "../../../src/names/log-segments.js";
-import { isLogStream, isSharedLog, segmentOfSubject } from "../../../src/names/subjects.js";
+import { segmentOf, segmentStart } from "../../../src/base/names/log-segments.js";
+import { isLogStream, isSharedLog, segmentOfSubject } from "../../../src/base/names/subjects.js";
+import { decodeShared, released } from "../../../src/replication/log/shared-message.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
 import type { LogServer, Stored } from "../log.js";

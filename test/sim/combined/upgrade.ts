@@ -2,11 +2,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Call } from "../../../cluster/client/call.js";
-import { asFault } from "../../../scripts/lab/combined/run.js";
-import { protocolVersion } from "../../../src/config/versions.js";
-import type { Random } from "../../../src/kernel/random.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { protocolVersion } from "../../../src/base/config/versions.js";
+import type { Random } from "../../../src/base/kernel/random.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { asFault } from "../../../tools/lab/combined/run.js";
 
 /** Resolves once every ledger is raised. The release is repeated, because a restarted control host holds again. */
 export async function raiseDuring(

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFile, stat } from "node:fs/promises";
-import { seededRandom } from "../../../src/kernel/random.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
 import { Clock } from "../clock.js";
 import { VirtualTime } from "./virtual-time.js";
 

@@ -6,7 +6,7 @@ import crypto from "node:crypto";
 import files from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
-import type { Random } from "../../../src/kernel/random.js";
+import type { Random } from "../../../src/base/kernel/random.js";
 import { type Alarm, type Clock, epochMs } from "../clock.js";
 import { serialFiles } from "./serial-files.js";
 

@@ -2,12 +2,12 @@
 
 import { createForecaster, forecasterActorId } from "../../../actors/forecaster.js";
 import { gatherJob, poolJob, rebuildJob, refitJob } from "../../../cluster/runtime/workers/forecast-jobs.js";
-import type { ActorId, Request } from "../../../src/kernel/effect.js";
-import type { Result } from "../../../src/kernel/fault.js";
-import type { Hash } from "../../../src/kernel/hash.js";
-import type { Outward } from "../../../src/kernel/kernel.js";
-import { pack } from "../../../src/kernel/msgpack.js";
-import { streams, subjects } from "../../../src/names/subjects.js";
+import type { ActorId, Request } from "../../../src/base/kernel/effect.js";
+import type { Result } from "../../../src/base/kernel/fault.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import type { Outward } from "../../../src/base/kernel/kernel.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
 import { HostClock } from "../clock.js";
 import { Host, type HostParts } from "../host.js";
 import type { World } from "../world.js";

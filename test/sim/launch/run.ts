@@ -1,11 +1,11 @@
 // Runs one launch on the production actors, with the default planner settings apart from its scaled times.
 
 import assert from "node:assert/strict";
-import { defaultTiming } from "../../../src/config/limits.js";
-import { defaultPolicy } from "../../../src/config/policy.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import type { Hash } from "../../../src/kernel/hash.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { defaultTiming } from "../../../src/base/config/limits.js";
+import { defaultPolicy } from "../../../src/base/config/policy.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import { realCast } from "../actors.js";
 import type { Cast, Shape } from "../cast.js";
 import { checkReplicas } from "../check/replicas.js";

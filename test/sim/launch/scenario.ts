@@ -2,7 +2,7 @@
 // - Rates are low and the planner's times are divided by `scale`, to keep a run cheap. Leases and copies are not scaled.
 // - All cases of one seed share their cluster and table.
 
-import { type Random, seededRandom } from "../../../src/kernel/random.js";
+import { type Random, seededRandom } from "../../../src/base/kernel/random.js";
 
 export const launchCases = [
   "announced",

@@ -1,11 +1,11 @@
 // Follows the ledger, and lists the changes of placement that the cluster makes.
 
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import { applyEvent, emptyView } from "../../../src/ledger/fold.js";
-import { decodeLedgerRecord } from "../../../src/ledger/record.js";
-import type { ClusterView } from "../../../src/ledger/view.js";
-import { streams } from "../../../src/names/subjects.js";
-import { boundText } from "../../../src/table/key.js";
+import { streams } from "../../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { applyEvent, emptyView } from "../../../src/control/ledger/fold.js";
+import { decodeLedgerRecord } from "../../../src/control/ledger/record.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { boundText } from "../../../src/data/table/key.js";
 import { must } from "../../results.js";
 import type { World } from "../world.js";
 

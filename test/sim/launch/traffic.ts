@@ -2,8 +2,8 @@
 // Rows and writes are chosen by low-discrepancy sequences. A scaled sample holds few requests, so random choices would
 // make it far noisier than a real one.
 
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import type { World } from "../world.js";
 import { type Burst, keyOf, type Row, type Scenario, totalRate } from "./scenario.js";
 

@@ -1,10 +1,10 @@
 // Injected bugs in copying, comparing and repairing replicas.
 
-import { metadataKey } from "../../../src/fragment/layout.js";
-import { decodeReplicaMetadata, isCompleteReplica } from "../../../src/fragment/replica.js";
-import type { Message } from "../../../src/kernel/context.js";
-import type { Effect, StoreWrite } from "../../../src/kernel/effect.js";
-import { subjects } from "../../../src/names/subjects.js";
+import type { Message } from "../../../src/base/kernel/context.js";
+import type { Effect, StoreWrite } from "../../../src/base/kernel/effect.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { metadataKey } from "../../../src/data/fragment/layout.js";
+import { decodeReplicaMetadata, isCompleteReplica } from "../../../src/data/fragment/replica.js";
 import type { Tamper } from "../tap.js";
 import { type Fields, type Mutant, onEffects, onMessages, replicaIn, rowWrites } from "./tools.js";
 

@@ -1,9 +1,9 @@
 // Bugs that show only where two features meet. The combined workload must catch each of them.
 
-import { expiryOf } from "../../../src/fragment/expiry.js";
-import { documentStart } from "../../../src/fragment/layout.js";
-import { byteText } from "../../../src/kernel/bytes.js";
-import type { StoreWrite } from "../../../src/kernel/effect.js";
+import { byteText } from "../../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../../src/base/kernel/effect.js";
+import { expiryOf } from "../../../src/data/fragment/expiry.js";
+import { documentStart } from "../../../src/data/fragment/layout.js";
 import type { Tamper } from "../tap.js";
 import { type Fields, type Mutant, onEffects, onMessages, onOps, replied, rowWrites } from "./tools.js";
 

@@ -1,9 +1,9 @@
 // Injected bugs in leases, fencing and failover.
 
-import { byteText } from "../../../src/kernel/bytes.js";
-import type { Message } from "../../../src/kernel/context.js";
-import type { LogRecord, ReadOutcome } from "../../../src/kernel/effect.js";
-import { subjects } from "../../../src/names/subjects.js";
+import { byteText } from "../../../src/base/kernel/bytes.js";
+import type { Message } from "../../../src/base/kernel/context.js";
+import type { LogRecord, ReadOutcome } from "../../../src/base/kernel/effect.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import type { Tamper } from "../tap.js";
 import { type Fields, type Mutant, onMessages, replicaIn, replied } from "./tools.js";
 

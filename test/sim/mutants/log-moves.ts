@@ -1,7 +1,7 @@
 // Injected bugs in the moves of logs between streams and in subscriptions to selected subjects.
 
-import { decodeRecord } from "../../../src/fragment/record.js";
-import { segmentOfSubject } from "../../../src/names/subjects.js";
+import { segmentOfSubject } from "../../../src/base/names/subjects.js";
+import { decodeRecord } from "../../../src/data/fragment/record.js";
 import { testHash } from "../../hash.js";
 import { type Mutant, onEffects } from "./tools.js";
 

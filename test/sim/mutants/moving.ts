@@ -1,11 +1,11 @@
 // Injected bugs in moves: verification, handover, sparse replicas and removal of the source.
 
-import { metadataRange } from "../../../src/fragment/layout.js";
-import { metadataWrite } from "../../../src/fragment/replica.js";
-import { byteText } from "../../../src/kernel/bytes.js";
-import type { StoreWrite } from "../../../src/kernel/effect.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import type { Heartbeat } from "../../../src/protocol/control.js";
+import type { Heartbeat } from "../../../src/api/protocol/control.js";
+import { byteText } from "../../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../../src/base/kernel/effect.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { metadataRange } from "../../../src/data/fragment/layout.js";
+import { metadataWrite } from "../../../src/data/fragment/replica.js";
 import { type Mutant, onEffects, onMessages, onRecords, replicaIn, rowWrites } from "./tools.js";
 
 export const moving: readonly Mutant[] = [

@@ -1,10 +1,10 @@
 // Injected bugs in parking rows and in copying over them.
 
-import { indexesRange, isRowKey, parkedKey } from "../../../src/fragment/layout.js";
-import { type Bytes, joinBytes, sameBytes } from "../../../src/kernel/bytes.js";
-import type { Effect } from "../../../src/kernel/effect.js";
-import { fieldsOf } from "../../../src/kernel/fields.js";
-import { encodeSummary, readSummaries } from "../../../src/tracking/summary.js";
+import { type Bytes, joinBytes, sameBytes } from "../../../src/base/kernel/bytes.js";
+import type { Effect } from "../../../src/base/kernel/effect.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import { indexesRange, isRowKey, parkedKey } from "../../../src/data/fragment/layout.js";
+import { encodeSummary, readSummaries } from "../../../src/replication/tracking/summary.js";
 import { type Mutant, onEffects, replied } from "./tools.js";
 
 export const parking: readonly Mutant[] = [

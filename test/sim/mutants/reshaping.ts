@@ -1,11 +1,11 @@
 // Injected bugs in splits and merges.
 
-import { fragmentOfKey, metadataRange, rowRange, windowRange } from "../../../src/fragment/layout.js";
-import { decodeReplicaMetadata, metadataWrite, type Replica } from "../../../src/fragment/replica.js";
-import { decodeWindowEntry, encodeWindowEntry } from "../../../src/fragment/window.js";
-import { compareBytes, joinBytes } from "../../../src/kernel/bytes.js";
-import type { Message } from "../../../src/kernel/context.js";
-import type { Effect } from "../../../src/kernel/effect.js";
+import { compareBytes, joinBytes } from "../../../src/base/kernel/bytes.js";
+import type { Message } from "../../../src/base/kernel/context.js";
+import type { Effect } from "../../../src/base/kernel/effect.js";
+import { fragmentOfKey, metadataRange, rowRange, windowRange } from "../../../src/data/fragment/layout.js";
+import { decodeReplicaMetadata, metadataWrite, type Replica } from "../../../src/data/fragment/replica.js";
+import { decodeWindowEntry, encodeWindowEntry } from "../../../src/data/fragment/window.js";
 import type { Tamper, Tampered } from "../tap.js";
 import { type Fields, type Mutant, onEffects, onOps, onRecords, replicaIn } from "./tools.js";
 

@@ -1,7 +1,7 @@
 // Bugs in the journal from which a continuous backup derives commit times.
 
-import { decodeJournalPage, type JournalEntry } from "../../../src/fragment/journal.js";
-import { pack } from "../../../src/kernel/msgpack.js";
+import { pack } from "../../../src/base/kernel/msgpack.js";
+import { decodeJournalPage, type JournalEntry } from "../../../src/data/fragment/journal.js";
 import { type Mutant, onEffects, replied } from "./tools.js";
 
 export const restoring: readonly Mutant[] = [

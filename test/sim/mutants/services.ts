@@ -1,9 +1,9 @@
 // Injected bugs in indexes, counters, TTL and quotas.
 
-import { rowKey } from "../../../src/fragment/layout.js";
-import { isLockEntry as isLock } from "../../../src/fragment/lock-entry.js";
-import type { Effect, StoreWrite } from "../../../src/kernel/effect.js";
-import { decodeDocument } from "../../../src/query/document.js";
+import type { Effect, StoreWrite } from "../../../src/base/kernel/effect.js";
+import { rowKey } from "../../../src/data/fragment/layout.js";
+import { isLockEntry as isLock } from "../../../src/data/fragment/lock-entry.js";
+import { decodeDocument } from "../../../src/data/query/document.js";
 import type { Tamper } from "../tap.js";
 import { type Fields, type Mutant, onEffects, onMessages, onOps, replicaIn, rowWrites } from "./tools.js";
 

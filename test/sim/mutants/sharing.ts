@@ -1,12 +1,12 @@
 // Injected bugs in the fencing and delivery of shared log messages.
 
-import { metadataKey, rowKey, rowValue } from "../../../src/fragment/layout.js";
-import { decodeRecord, versionOf } from "../../../src/fragment/record.js";
-import { readReplica } from "../../../src/fragment/reshape.js";
-import type { Message } from "../../../src/kernel/context.js";
-import { decodeShared, released } from "../../../src/log/shared-message.js";
-import type { Query } from "../../../src/log/shared-reader.js";
-import { isSharedLog } from "../../../src/names/subjects.js";
+import type { Message } from "../../../src/base/kernel/context.js";
+import { isSharedLog } from "../../../src/base/names/subjects.js";
+import { metadataKey, rowKey, rowValue } from "../../../src/data/fragment/layout.js";
+import { decodeRecord, versionOf } from "../../../src/data/fragment/record.js";
+import { readReplica } from "../../../src/data/fragment/reshape.js";
+import { decodeShared, released } from "../../../src/replication/log/shared-message.js";
+import type { Query } from "../../../src/replication/log/shared-reader.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
 import type { SimStore } from "../store.js";

@@ -1,6 +1,6 @@
 // Leaks between tenants. The combined workload must catch each of them.
 
-import { opCode } from "../../../src/protocol/exec-codec.js";
+import { opCode } from "../../../src/api/protocol/exec-codec.js";
 import { type Fields, type Mutant, onMessages, onOps } from "./tools.js";
 
 type Wire = readonly unknown[];

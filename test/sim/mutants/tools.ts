@@ -1,12 +1,12 @@
 // Building blocks for mutants, which alter effects, messages, operations and commits.
 
-import type { Feature } from "../../../scripts/lab/combined/features.js";
-import { metadataRange } from "../../../src/fragment/layout.js";
-import { decodeReplicaMetadata, type Replica } from "../../../src/fragment/replica.js";
-import type { Message } from "../../../src/kernel/context.js";
-import type { Effect, Effects, StoreWrite } from "../../../src/kernel/effect.js";
-import type { LedgerEvent } from "../../../src/ledger/event.js";
-import { decodeLedgerRecord, encodeLedgerRecord } from "../../../src/ledger/record.js";
+import type { Message } from "../../../src/base/kernel/context.js";
+import type { Effect, Effects, StoreWrite } from "../../../src/base/kernel/effect.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { decodeLedgerRecord, encodeLedgerRecord } from "../../../src/control/ledger/record.js";
+import { metadataRange } from "../../../src/data/fragment/layout.js";
+import { decodeReplicaMetadata, type Replica } from "../../../src/data/fragment/replica.js";
+import type { Feature } from "../../../tools/lab/combined/features.js";
 import type { FaultKind } from "../profile.js";
 import type { Tamper, Tampered } from "../tap.js";
 import type { World } from "../world.js";

@@ -1,11 +1,11 @@
 // Injected bugs in transactions: unlogged votes, forgotten outcomes, unvalidated reads and lost locks.
 // Some also make a race more frequent, which is harmless without the bug.
 
-import type { Message } from "../../../src/kernel/context.js";
-import type { Effect } from "../../../src/kernel/effect.js";
-import { subjects } from "../../../src/names/subjects.js";
-import type { Op, OpResult } from "../../../src/query/exec.js";
-import { encodeRowRef, type Phase, type PhaseReply, type TransactionId } from "../../../src/query/phase.js";
+import type { Message } from "../../../src/base/kernel/context.js";
+import type { Effect } from "../../../src/base/kernel/effect.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import type { Op, OpResult } from "../../../src/data/query/exec.js";
+import { encodeRowRef, type Phase, type PhaseReply, type TransactionId } from "../../../src/data/query/phase.js";
 import type { Tamper } from "../tap.js";
 import type { World } from "../world.js";
 import { type Fields, type Mutant, onEffects, onOps } from "./tools.js";

@@ -1,6 +1,6 @@
 // Injected bugs in unique indexes that span fragments.
 
-import { subjects } from "../../../src/names/subjects.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import { type Fields, type Mutant, onEffects, onOps } from "./tools.js";
 
 export const values: readonly Mutant[] = [

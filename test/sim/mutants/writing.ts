@@ -1,9 +1,9 @@
 // Injected bugs in writes: fencing, acknowledgements, request ids, batches and conditions.
 
-import { windowRange } from "../../../src/fragment/layout.js";
-import { compareBytes } from "../../../src/kernel/bytes.js";
-import type { Message } from "../../../src/kernel/context.js";
-import type { StoreWrite } from "../../../src/kernel/effect.js";
+import { compareBytes } from "../../../src/base/kernel/bytes.js";
+import type { Message } from "../../../src/base/kernel/context.js";
+import type { StoreWrite } from "../../../src/base/kernel/effect.js";
+import { windowRange } from "../../../src/data/fragment/layout.js";
 import { logServer } from "../log.js";
 import { type Fields, type Mutant, onEffects, onOps, replied, rowWrites } from "./tools.js";
 

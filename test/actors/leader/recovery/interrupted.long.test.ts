@@ -1,8 +1,8 @@
 // Stops a cluster at random points of splits, merges, moves and drains, and loses or rolls back its NATS data.
 
 import assert from "node:assert/strict";
-import { type Random, seededRandom } from "../../../../src/kernel/random.js";
-import { subjects } from "../../../../src/names/subjects.js";
+import { type Random, seededRandom } from "../../../../src/base/kernel/random.js";
+import { subjects } from "../../../../src/base/names/subjects.js";
 import { Outage } from "./outage.js";
 
 const nodes = ["n1", "n2", "n3", "n4"];

@@ -1,11 +1,11 @@
 // A simulated cluster that can be stopped, have its NATS data replaced, and be started again.
 
 import assert from "node:assert/strict";
-import { type Fields, fieldsOf } from "../../../../src/kernel/fields.js";
-import { StoredView } from "../../../../src/ledger/stored-view.js";
-import type { ClusterView } from "../../../../src/ledger/view.js";
-import { subjects } from "../../../../src/names/subjects.js";
-import { type RecoveryStatus, recoveryAnswer } from "../../../../src/protocol/recovery-status.js";
+import { type RecoveryStatus, recoveryAnswer } from "../../../../src/api/protocol/recovery-status.js";
+import { type Fields, fieldsOf } from "../../../../src/base/kernel/fields.js";
+import { subjects } from "../../../../src/base/names/subjects.js";
+import { StoredView } from "../../../../src/control/ledger/stored-view.js";
+import type { ClusterView } from "../../../../src/control/ledger/view.js";
 import type { SimStore } from "../../../sim/store.js";
 import type { Seat } from "../../../sim/world.js";
 import { SmallCluster } from "../../node/small-cluster.js";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { fieldsOf } from "../../../../src/kernel/fields.js";
-import { pack } from "../../../../src/kernel/msgpack.js";
-import { pointOf, relationOf } from "../../../../src/ledger/history.js";
-import { streams, subjects } from "../../../../src/names/subjects.js";
+import { fieldsOf } from "../../../../src/base/kernel/fields.js";
+import { pack } from "../../../../src/base/kernel/msgpack.js";
+import { streams, subjects } from "../../../../src/base/names/subjects.js";
+import { pointOf, relationOf } from "../../../../src/control/ledger/history.js";
 import type { Shape } from "../../../sim/cast.js";
 import { nodes } from "../../node/small-cluster.js";
 import { Outage } from "./outage.js";

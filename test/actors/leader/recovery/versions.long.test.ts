@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { fieldsOf } from "../../../../src/kernel/fields.js";
-import { subjects } from "../../../../src/names/subjects.js";
+import { fieldsOf } from "../../../../src/base/kernel/fields.js";
+import { subjects } from "../../../../src/base/names/subjects.js";
 import { nodes } from "../../node/small-cluster.js";
 import { Outage } from "./outage.js";
 

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { Admission, type AdmissionPorts } from "../../../../actors/router/overload/admission.js";
 import { admissionPolicies } from "../../../../actors/router/overload/tuning.js";
 import type { Arrival } from "../../../../actors/router/request-tracker.js";
-import type { Context } from "../../../../src/kernel/context.js";
-import { seededRandom } from "../../../../src/kernel/random.js";
-import { tenantUserOf } from "../../../../src/tenant/credential.js";
+import { tenantUserOf } from "../../../../src/api/tenant/credential.js";
+import type { Context } from "../../../../src/base/kernel/context.js";
+import { seededRandom } from "../../../../src/base/kernel/random.js";
 
 const turnMs = 100;
 const key = { partition: "string" };

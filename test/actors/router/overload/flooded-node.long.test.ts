@@ -1,7 +1,7 @@
 // One tenant offers three times a node's capacity.
 
 import assert from "node:assert/strict";
-import { limits } from "../../../../src/config/limits.js";
+import { limits } from "../../../../src/base/config/limits.js";
 import { FloodedNode, quietLoad } from "./flooded-node.js";
 
 const [calmRate, floodRate] = [20, 600];

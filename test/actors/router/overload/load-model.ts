@@ -2,11 +2,11 @@
 
 import type { RouterConfig } from "../../../../actors/router/config.js";
 import { faultIn } from "../../../../actors/router/faults.js";
-import { protocolVersion } from "../../../../src/config/versions.js";
-import type { Fault } from "../../../../src/kernel/fault.js";
-import type { Op, OpResult } from "../../../../src/query/exec.js";
-import type { ShedDemand } from "../../../../src/query/exec-options.js";
-import type { TenantKey } from "../../../../src/table/table.js";
+import { protocolVersion } from "../../../../src/base/config/versions.js";
+import type { Fault } from "../../../../src/base/kernel/fault.js";
+import type { Op, OpResult } from "../../../../src/data/query/exec.js";
+import type { ShedDemand } from "../../../../src/data/query/exec-options.js";
+import type { TenantKey } from "../../../../src/data/table/table.js";
 import { type Ask, execOf, ScriptedWorld } from "../scripted-world.js";
 
 export interface Reply {

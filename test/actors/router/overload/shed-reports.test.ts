@@ -4,10 +4,10 @@ import type { Locations } from "../../../../actors/router/locations.js";
 import { NodeQueues } from "../../../../actors/router/node-queues.js";
 import { NodeWindows } from "../../../../actors/router/overload/node-windows.js";
 import { ShedReports } from "../../../../actors/router/overload/shed-reports.js";
-import { defaultTiming } from "../../../../src/config/limits.js";
-import { seededRandom } from "../../../../src/kernel/random.js";
-import { countingTickets } from "../../../../src/kernel/tickets.js";
-import type { FragmentView } from "../../../../src/ledger/view.js";
+import { defaultTiming } from "../../../../src/base/config/limits.js";
+import { seededRandom } from "../../../../src/base/kernel/random.js";
+import { countingTickets } from "../../../../src/base/kernel/tickets.js";
+import type { FragmentView } from "../../../../src/control/ledger/view.js";
 
 describe("reports of shed demand", () => {
   it("leave a client with a message that was begun by a read of the table's unique index", () => {

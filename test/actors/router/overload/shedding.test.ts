@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { limits } from "../../../../src/config/limits.js";
-import { fault } from "../../../../src/kernel/fault.js";
-import { loadKinds } from "../../../../src/load/kinds.js";
+import { limits } from "../../../../src/base/config/limits.js";
+import { fault } from "../../../../src/base/kernel/fault.js";
+import { loadKinds } from "../../../../src/prediction/load/kinds.js";
 import { execOf } from "../scripted-world.js";
 import { LoadModel, nodeRate, type Reply } from "./load-model.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { fault } from "../../../../src/kernel/fault.js";
-import type { TenantKey } from "../../../../src/table/table.js";
-import { tenantAt } from "../../../../src/table/tenant.js";
+import { fault } from "../../../../src/base/kernel/fault.js";
+import type { TenantKey } from "../../../../src/data/table/table.js";
+import { tenantAt } from "../../../../src/data/table/tenant.js";
 import { LoadModel, nodeRate } from "./load-model.js";
 
 /** One tenant sends `burst` requests at once and then five times the capacity; another sends ten per second. */

@@ -1,9 +1,9 @@
 // A caller with bounded concurrency and a long deadline is slowed down and never fails, whatever limit it meets.
 
 import assert from "node:assert/strict";
-import { limits } from "../../../../src/config/limits.js";
-import { RateLimiter } from "../../../../src/flow/rate-limiter.js";
-import { fault } from "../../../../src/kernel/fault.js";
+import { limits } from "../../../../src/base/config/limits.js";
+import { RateLimiter } from "../../../../src/base/flow/rate-limiter.js";
+import { fault } from "../../../../src/base/kernel/fault.js";
 import { SimulatedCluster } from "../simulated-cluster.js";
 import { LoadModel } from "./load-model.js";
 

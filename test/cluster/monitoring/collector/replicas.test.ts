@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { createReplicas } from "../../../../cluster/monitoring/collector/replicas.js";
-import type { Heartbeat } from "../../../../src/protocol/control.js";
+import type { Heartbeat } from "../../../../src/api/protocol/control.js";
 
 const heartbeat: Heartbeat = {
   ...{ kind: "heartbeat", node: "n1", incarnation: "a", zone: "", weight: 1, storeId: "s", bootCount: 1, viewSeq: 1 },

@@ -1,9 +1,9 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
 import { createReplicas } from "../../../../cluster/monitoring/collector/replicas.js";
 import { createTraffic } from "../../../../cluster/monitoring/collector/traffic.js";
-import { noLoad, type Sample } from "../../../../src/load/sample.js";
-import { createTallies, noteIn } from "../../../../src/load/tally.js";
-import type { Heartbeat, ReplicaStatus } from "../../../../src/protocol/control.js";
+import type { Heartbeat, ReplicaStatus } from "../../../../src/api/protocol/control.js";
+import { noLoad, type Sample } from "../../../../src/prediction/load/sample.js";
+import { createTallies, noteIn } from "../../../../src/prediction/load/tally.js";
 
 const base: Sample = {
   node: "n1",

@@ -12,8 +12,8 @@ import {
   plannedSteps,
   planSentences,
 } from "../../../../cluster/monitoring/messages/plan.js";
-import { incidentSchema } from "../../../../src/ledger/event.js";
-import { quietForecaster } from "../../../../src/protocol/forecast.js";
+import { quietForecaster } from "../../../../src/api/protocol/forecast.js";
+import { incidentSchema } from "../../../../src/control/ledger/event.js";
 
 const atMs = Date.UTC(2026, 4, 12, 14, 0);
 const minute = 60_000;

@@ -7,12 +7,12 @@ import type { AnnouncedEvent, ForecastResult, PlanAction, PlanInfo } from "../..
 import { retimed } from "../../../../cluster/dashboard/times.js";
 import { plannedColumn, plannerSentences } from "../../../../cluster/monitoring/messages/forecast.js";
 import { adviceSentences, plannedSteps, planSentences } from "../../../../cluster/monitoring/messages/plan.js";
-import { defaultPolicy, fixedNodes, type Policy } from "../../../../src/config/policy.js";
-import type { Profile } from "../../../../src/forecast/profile.js";
-import type { Action } from "../../../../src/plan/action.js";
-import type { Preview } from "../../../../src/plan/preview.js";
-import { replyBytesOf } from "../../../../src/protocol/reply-page.js";
-import { ScalingController } from "../../../../src/scaling/controller.js";
+import { replyBytesOf } from "../../../../src/api/protocol/reply-page.js";
+import { defaultPolicy, fixedNodes, type Policy } from "../../../../src/base/config/policy.js";
+import type { Action } from "../../../../src/control/plan/action.js";
+import type { Preview } from "../../../../src/control/plan/preview.js";
+import type { Profile } from "../../../../src/prediction/forecast/profile.js";
+import { ScalingController } from "../../../../src/prediction/scaling/controller.js";
 
 const nowMs = Date.UTC(2027, 2, 1, 15, 42);
 const minute = 60_000;

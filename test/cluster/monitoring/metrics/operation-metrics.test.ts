@@ -3,8 +3,8 @@ import type { ClusterMonitor } from "../../../../cluster/monitoring/collector/mo
 import { createTraffic } from "../../../../cluster/monitoring/collector/traffic.js";
 import { createMetricSet } from "../../../../cluster/monitoring/metrics/metric-set.js";
 import { operationMetrics } from "../../../../cluster/monitoring/metrics/operation-metrics.js";
-import { silentGauges } from "../../../../src/load/gauges.js";
-import { createTallies, noteIn } from "../../../../src/load/tally.js";
+import { silentGauges } from "../../../../src/prediction/load/gauges.js";
+import { createTallies, noteIn } from "../../../../src/prediction/load/tally.js";
 
 describe("metrics of operations", () => {
   it("export zero for every outcome, so that the first error has a rate", async () => {

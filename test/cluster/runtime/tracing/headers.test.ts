@@ -9,8 +9,8 @@ import {
   traceHeaderBytes,
 } from "../../../../cluster/runtime/tracing/headers.js";
 import { readTraceparent, writeTraceparent } from "../../../../cluster/runtime/tracing/traceparent.js";
-import { limits } from "../../../../src/config/limits.js";
-import type { OnBehalf } from "../../../../src/kernel/effect.js";
+import { limits } from "../../../../src/base/config/limits.js";
+import type { OnBehalf } from "../../../../src/base/kernel/effect.js";
 
 const hex = (length: number) =>
   fc

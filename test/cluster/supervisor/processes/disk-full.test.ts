@@ -5,7 +5,7 @@ import { silentLog } from "../../../../cluster/platform/log.js";
 import { restartRules } from "../../../../cluster/platform/restart-budget.js";
 import type { HostHandle } from "../../../../cluster/supervisor/processes/handle.js";
 import { Supervisor } from "../../../../cluster/supervisor/processes/supervisor.js";
-import { fail, ok } from "../../../../src/kernel/fault.js";
+import { fail, ok } from "../../../../src/base/kernel/fault.js";
 
 describe("supervisor and a full disk", () => {
   afterEach(() => mock.timers.reset());

@@ -2,7 +2,7 @@
 
 import { appendFileSync, existsSync } from "node:fs";
 import type { RunningHost } from "../../../../cluster/supervisor/processes/handle.js";
-import { fail, ok, type Result } from "../../../../src/kernel/fault.js";
+import { fail, ok, type Result } from "../../../../src/base/kernel/fault.js";
 
 export interface FakeSpec {
   readonly id: string;

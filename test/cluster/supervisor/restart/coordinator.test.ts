@@ -6,9 +6,9 @@ import type { Answer, Inbox } from "../../../../cluster/runtime/inbox.js";
 import type { Peers } from "../../../../cluster/supervisor/peers/peers.js";
 import { RollingRestart } from "../../../../cluster/supervisor/restart/coordinator.js";
 import { supervisorTuning } from "../../../../cluster/supervisor/tuning.js";
-import { fail, ok, type Result } from "../../../../src/kernel/fault.js";
-import { pack } from "../../../../src/kernel/msgpack.js";
-import { subjects } from "../../../../src/names/subjects.js";
+import { fail, ok, type Result } from "../../../../src/base/kernel/fault.js";
+import { pack } from "../../../../src/base/kernel/msgpack.js";
+import { subjects } from "../../../../src/base/names/subjects.js";
 import { hangMs } from "../../../hang.js";
 
 const names = ["east", "north", "west"] as const;

@@ -1,0 +1,115 @@
+// The main loop of a chaos run: injects a fault, ends it, and measures the time until all fragments are available.
+// - The next injection waits for recovery from the previous one.
+// - A fault that finds no target is requeued and not counted.
+// - The run is extended, up to twice its duration, until every kind of fault has been injected.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../../cluster/nats-server/until.js";
+import type { Random } from "../../../src/base/kernel/random.js";
+import { secondsText } from "../live/figures.js";
+import { logTail } from "../live/processes.js";
+import type { Alarm, FaultContext, FaultKind, Injection } from "./fault.js";
+import { createFaultPlan, type ScheduledFault } from "./schedule.js";
+
+/** The outcome of one injection. */
+export interface InjectionResult {
+  readonly kinds: readonly string[];
+  /** Start time of the fault, on the monotonic clock. */
+  readonly beganMs: number;
+  /** Zero for instantaneous faults. */
+  readonly lastedMs: number;
+  /** Time from injection until all fragments were available; undefined after a timeout. */
+  readonly recoveredMs: number | undefined;
+  /** Expected alarms that were not raised. */
+  readonly unheard: readonly string[];
+}
+
+const recoveryLimitMs = 60_000;
+const alarmLimitMs = 15_000;
+const baselineMs = 3_000;
+
+export async function injectFaults(
+  stage: FaultContext,
+  kinds: readonly FaultKind[],
+  durationMs: number,
+  random: Random,
+): Promise<readonly InjectionResult[]> {
+  const { cluster } = stage.fixture;
+  const plan = createFaultPlan(random, kinds);
+  const healed: InjectionResult[] = [];
+  const beganMs = performance.now();
+  const isOver = (): boolean => {
+    const spentMs = performance.now() - beganMs;
+    const wasInjected = (name: string): boolean => healed.some((scheduled) => scheduled.kinds.includes(name));
+    return spentMs >= 2 * durationMs || (spentMs >= durationMs && kinds.every(({ name }) => wasInjected(name)));
+  };
+  const slowMs = await stage.fixture.prober.calibrate(baselineMs);
+  stage.log(`baseline measured; replies slower than ${Math.round(slowMs)} ms now count as unavailability`);
+  while (!isOver()) {
+    const scheduled = plan.next();
+    await sleep(scheduled.afterMs);
+    const injected = await strike(stage, scheduled);
+    for (const { kind } of scheduled.faults) if (!injected.some((one) => one.kind === kind)) plan.putBack(kind);
+    if (injected.length > 0) healed.push(await heal(stage, injected));
+    if (cluster.hasEnded()) throw new Error(`the cluster exited:\n${await logTail(cluster.logFile)}`);
+  }
+  return healed;
+}
+
+interface ActiveFault extends Injection {
+  readonly kind: FaultKind;
+}
+
+async function strike(stage: FaultContext, scheduled: ScheduledFault): Promise<readonly ActiveFault[]> {
+  const injected: ActiveFault[] = [];
+  for (const { kind, draw } of scheduled.faults) {
+    const done = await kind.inject(stage, draw);
+    if (done !== undefined) injected.push({ ...done, kind });
+  }
+  if (injected.length > 0) stage.log(injected.map(({ words }) => words).join(", then "));
+  return injected;
+}
+
+async function heal(stage: FaultContext, injected: readonly ActiveFault[]): Promise<InjectionResult> {
+  const { prober } = stage.fixture;
+  await Promise.all(injected.map(endLater));
+  const lasting = injected.filter((one) => one.lasting !== undefined);
+  const endedMs = performance.now();
+  // Recovery time counts from the last crash, or from the start of a lasting fault.
+  const beganMs =
+    lasting.length > 0 ? Math.min(...lasting.map(({ atMs }) => atMs)) : (injected.at(-1)?.atMs ?? endedMs);
+  const lastedMs = lasting.length > 0 ? endedMs - beganMs : 0;
+  const { recoveredMs, fragments, slowest } = await prober.recovery(beganMs, recoveryLimitMs, beganMs + lastedMs);
+  const since = lastedMs === 0 ? "" : `, ${afterEnd(recoveredMs, lastedMs)}`;
+  stage.log(
+    recoveredMs === undefined
+      ? `NOT recovered: ${slowest}`
+      : `all ${fragments} fragments recovered after ${secondsText(recoveredMs)}${since}; slowest: ${slowest}`,
+  );
+  const unheard = await listen(
+    stage,
+    injected.flatMap(({ alarm }) => alarm ?? []),
+  );
+  return { kinds: injected.map(({ kind }) => kind.name), beganMs, lastedMs, recoveredMs, unheard };
+}
+
+async function endLater({ lasting, atMs }: ActiveFault): Promise<void> {
+  if (lasting === undefined) return;
+  await sleep(Math.max(0, atMs + lasting.forMs - performance.now()));
+  await lasting.end();
+}
+
+function afterEnd(recoveredMs: number | undefined, lastedMs: number): string {
+  if (recoveredMs === undefined) return "never";
+  return recoveredMs <= lastedMs ? "during the fault" : `${secondsText(recoveredMs - lastedMs)} after the fault ended`;
+}
+
+async function listen({ log }: FaultContext, alarms: readonly Alarm[]): Promise<readonly string[]> {
+  const unheard: string[] = [];
+  for (const { words, isHeard } of alarms) {
+    const heard = await until(() => isHeard().catch(() => false), alarmLimitMs, 250);
+    log(heard ? `the cluster reported ${words}` : `the cluster did NOT report ${words}`);
+    if (!heard) unheard.push(words);
+  }
+  return unheard;
+}

@@ -1,0 +1,107 @@
+// Calls at a steady rate, whatever their latency. Each write inserts a new row, and a strong read of the latest
+// acknowledged row must find it. Plain reads go through the routers, and the others through the library.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Client } from "../../../cluster/client/index.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
+import type { QueryClient } from "../live/query-client.js";
+import type { TimedCall } from "./timeline.js";
+
+export const callKinds = ["any read", "strong read", "write", "plain read"] as const;
+export type CallKind = (typeof callKinds)[number];
+
+export interface SteadyCall extends TimedCall {
+  readonly kind: CallKind;
+  readonly client: number;
+}
+
+/** An application's connections to one server. */
+export interface Application {
+  readonly client: Client;
+  readonly plain: QueryClient;
+}
+
+const table = "steady";
+const deadlineMs = 15_000;
+const everyMs = 200;
+/** A plain client must repeat a request that went to a lost router. */
+const attemptMs = 1500;
+/** Reads also cycle through these rows, so that they reach every fragment while no write succeeds. */
+const firstRows = 64;
+
+export class SteadyCalls {
+  readonly calls: SteadyCall[] = [];
+  /** Failed calls and wrong results. */
+  readonly errors: string[] = [];
+  private readonly acknowledged: string[] = [];
+  private readonly pending = new Set<Promise<void>>();
+  private count = 0;
+  /** The newest row that a strong read has been sent for. */
+  private checked = 0;
+
+  async prepare(client: Client): Promise<void> {
+    await client.admin.createTable({ name: table, fragments: 12 });
+    for (let row = 0; row < firstRows; row++) await this.insert(client);
+  }
+
+  /** Returns a function that stops sending and waits for the replies. */
+  start(applications: readonly Application[]): () => Promise<void> {
+    const timer = setInterval(() => {
+      for (const [at, one] of applications.entries()) for (const kind of callKinds) this.send(kind, one, at);
+    }, everyMs);
+    return async () => {
+      clearInterval(timer);
+      await Promise.all(this.pending);
+    };
+  }
+
+  /** Counts the acknowledged rows, and those of them that a scan does not return. */
+  async readBack(client: Client): Promise<{ readonly acknowledged: number; readonly lost: number }> {
+    const missing = new Set<unknown>(this.acknowledged);
+    for await (const { key } of client.table(table).scan({ deadlineMs })) missing.delete(key);
+    return { acknowledged: this.acknowledged.length, lost: missing.size };
+  }
+
+  private send(kind: CallKind, application: Application, at: number): void {
+    const sentMs = performance.now();
+    const call = this.call(kind, application)
+      .then(
+        () => false,
+        (error: unknown) => this.errors.push(`${kind} of client ${at}: ${String(error)}`) > 0,
+      )
+      .then((hasFailed) => {
+        this.calls.push({ kind, client: at, sentMs, tookMs: performance.now() - sentMs, hasFailed });
+        this.pending.delete(call);
+      });
+    this.pending.add(call);
+  }
+
+  private call(kind: CallKind, { client, plain }: Application): Promise<void> {
+    if (kind === "plain read") return this.readPlainly(plain);
+    return kind === "write" ? this.insert(client) : this.read(kind, client);
+  }
+
+  private async readPlainly(plain: QueryClient): Promise<void> {
+    const body = { key: this.acknowledged[Math.floor(Math.random() * firstRows)], deadlineMs: attemptMs };
+    for (const endMs = performance.now() + deadlineMs; performance.now() < endMs; await sleep(everyMs)) {
+      const outcome = await plain.query(table, "get", body, attemptMs);
+      if (outcome.kind === "answer" && fieldsOf(outcome.body).row) return;
+    }
+    throw new Error(`no router returned ${body.key}`);
+  }
+
+  private async insert(client: Client): Promise<void> {
+    const key = `row/${this.count++}`;
+    await client.table(table).put(key, { key }, { deadlineMs });
+    this.acknowledged.push(key);
+  }
+
+  private async read(kind: CallKind, client: Client): Promise<void> {
+    const newest = this.acknowledged.length - 1;
+    const isNew = kind === "strong read" && newest > this.checked;
+    if (isNew) this.checked = newest;
+    const key = this.acknowledged[isNew ? newest : Math.floor(Math.random() * firstRows)] ?? "";
+    const row = await client.table(table).get(key, { level: kind === "any read" ? "any" : "strong", deadlineMs });
+    if (kind === "strong read" && !row) throw new Error(`the acknowledged row ${key} was not found`);
+  }
+}
