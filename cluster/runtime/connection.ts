@@ -22,7 +22,7 @@ import { isTenantUser, reservedUsers } from "../../src/base/names/users.js";
 import { type Boundary, createBoundary } from "../platform/boundary.js";
 import { headerOptionsOf } from "./header-lines.js";
 import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
-import { ClientCertificateError, connectNats, type ReadOptions, rejectionsOf } from "./nats-client.js";
+import { ClientCertificateError, connectNats, type ReadOptions } from "./nats-client.js";
 import type { Denied, Transport } from "./transport.js";
 
 export interface OpenConnectionOptions extends Pick<ReadOptions, "isDataProofOfLife"> {
@@ -248,7 +248,6 @@ function watch(nats: NatsConnection, address: NatsAddress, boundary: Boundary, b
       if (headers !== last.headers) last = { headers, options: headerOptionsOf(headers) };
       nats.publish(subject, payload, { reply, ...last.options });
     },
-    rejections: () => rejectionsOf(nats),
     maxBodyBytes: () => (nats.info?.max_payload ?? 1024 * 1024) - headerRoomBytes,
     isUp: () => up && !nats.isClosed(),
     rejection() {

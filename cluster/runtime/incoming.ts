@@ -84,11 +84,6 @@ export function openClientImports(connection: Transport): ClientImports {
   };
 }
 
-/** What precedes the client's inbox in the reply subject. Undefined if the inbox itself must be rewritten. */
-export function replyPrefixOf({ account, user }: Origin): string | undefined {
-  return account === tenantAccount ? undefined : prefixOf(account, user);
-}
-
 function prefixOf(account: string, user: string): string {
   return `${clientSubjects.replyPrefix(account, isSeatAccount(account) ? seatUser : user)}.`;
 }

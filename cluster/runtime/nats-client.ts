@@ -17,7 +17,6 @@ import { NodeTransport, nodeResolveHost } from "nats/lib/src/node_transport.js";
 import { type Frame, FrameReader } from "./frame-reader.js";
 import { greetingOf } from "./greeting.js";
 import { ReceivedMessage } from "./received-message.js";
-import { RepeatedRejections } from "./repeated-rejections.js";
 import { SendBuffer } from "./send-buffer.js";
 import { ServerWatch } from "./server-watch.js";
 
@@ -52,12 +51,6 @@ export async function connectNats(options: ConnectionOptions, reading: ReadOptio
   return nats as NatsConnection;
 }
 
-/** Defined while a received chunk is being delivered. */
-export function rejectionsOf(nats: NatsConnection): RepeatedRejections | undefined {
-  const { protocol } = nats as NatsConnectionImpl;
-  return protocol instanceof CheckedProtocol ? protocol.rejections : undefined;
-}
-
 async function forwardStatus(nats: NatsConnectionImpl): Promise<void> {
   for await (const status of nats.protocol.status()) for (const listener of nats.listeners) listener.push(status);
 }
@@ -67,7 +60,6 @@ const maxUnsentBytes = 256 * 1024;
 const watchTickMs = 250;
 
 class CheckedProtocol extends ProtocolHandler {
-  rejections: RepeatedRejections | undefined;
   private readonly direct = process.env.FORESHARD_DIRECT_SOCKET === "off" ? undefined : new SendBuffer();
   private readonly watch = new ServerWatch({
     info: () => (this.connected && !this.isClosed() ? this.info : undefined),
@@ -89,9 +81,13 @@ class CheckedProtocol extends ProtocolHandler {
   }
 
   override sendCommand(command: string | Uint8Array, ...payloads: Uint8Array[]): void {
-    this.rejections?.flush();
     this.watch.sent();
-    this.enqueue(command, payloads);
+    const { direct } = this;
+    if (direct === undefined) return super.sendCommand(command, ...payloads);
+    if (direct.size() === 0) void Promise.resolve().then(() => this.write(direct));
+    direct.fill(command);
+    for (const payload of payloads) direct.fill(payload);
+    if (direct.size() >= maxUnsentBytes) this.write(direct);
   }
 
   override processInfo(info: Uint8Array): void {
@@ -106,15 +102,6 @@ class CheckedProtocol extends ProtocolHandler {
     const at = list.findIndex(({ listen }) => listen === address);
     list.unshift(...list.splice(at, 1));
     this.transport.disconnect();
-  }
-
-  private enqueue(command: string | Uint8Array, payloads: readonly Uint8Array[]): void {
-    const { direct } = this;
-    if (direct === undefined) return super.sendCommand(command, ...payloads);
-    if (direct.size() === 0) void Promise.resolve().then(() => this.write(direct));
-    direct.fill(command);
-    for (const payload of payloads) direct.fill(payload);
-    if (direct.size() >= maxUnsentBytes) this.write(direct);
   }
 
   private write(buffer: SendBuffer): void {
@@ -150,26 +137,20 @@ class CheckedProtocol extends ProtocolHandler {
   private readFrames(socket: SingleSocket): void {
     const { parser } = this;
     const reader = new FrameReader({ message: (frame) => this.deliver(frame), line: parser.parse.bind(parser) });
-    const isOff = process.env.FORESHARD_FAST_REJECTIONS === "off";
-    const rejections = isOff ? undefined : new RepeatedRejections((messages) => this.enqueue(messages, []));
     parser.parse = (chunk: Buffer) => {
       this.watch.received();
       if (this.reading.isDataProofOfLife === true) this.heartbeats._reset();
-      this.rejections = rejections;
       try {
         reader.read(chunk);
       } catch (error) {
         socket.disconnect();
         this.reading.onMalformed?.(error);
       }
-      this.rejections = undefined;
-      rejections?.endChunk();
     };
     if (this.direct !== undefined) socket.onChunk = parser.parse;
   }
 
   private deliver(frame: Readonly<Frame>): void {
-    if (this.rejections?.reject(frame) === true) return;
     const subscription = this.subscriptions.get(frame.sid);
     if (subscription === undefined) return;
     subscription.received++;

@@ -39,7 +39,7 @@ export class Replies {
     this.transport.publish(subject, encoded.bytes, "", tagReply(subject, tag, checksum + encoded.headers));
   }
 
-  encode(body: unknown, form: BodyEncoding): EncodedReply {
+  private encode(body: unknown, form: BodyEncoding): EncodedReply {
     const isConstant = typeof body === "object" && body !== null && Object.isFrozen(body);
     const cached = isConstant ? this.constants[form].get(body) : undefined;
     if (cached !== undefined) return cached;

@@ -20,11 +20,8 @@ import {
   jsonType,
 } from "./body.js";
 import { checksumHeader, checksumLine, isDamaged, replyContextOf } from "./checksum.js";
-import { headerBlockOf } from "./header-lines.js";
 import type { Answer, Inbox } from "./inbox.js";
-import { type ClientImports, type Incoming, incomingOf, openClientImports, replyPrefixOf } from "./incoming.js";
-import { headerTextOf } from "./received-message.js";
-import type { RejectedKind } from "./repeated-rejections.js";
+import { type ClientImports, type Incoming, incomingOf, openClientImports } from "./incoming.js";
 import { Replies } from "./replies.js";
 import { ReturnAddress, returnAddress } from "./return-address.js";
 import { createSenderReader, type Sender } from "./sender.js";
@@ -186,15 +183,6 @@ export class Requests {
     return body;
   }
 
-  /** Whether `rejectEarly` has answered the request. `decide` may also be called for similar ones that follow it. */
-  shed(incoming: Incoming, decide: (user: string) => object | undefined): boolean {
-    const repeated = this.served.rejections?.();
-    if (repeated?.isAdmitted === true || this.rejectEarly(incoming, decide) === undefined) return false;
-    const kind = repeated?.hasRoom === true ? this.kindOf(incoming, decide) : undefined;
-    if (kind !== undefined) repeated?.add(kind);
-    return true;
-  }
-
   counts(): RequestCounts {
     return { ...this.tally, tooLargeReplies: this.replies.tooLarge };
   }
@@ -202,29 +190,6 @@ export class Requests {
   close(): void {
     for (const close of this.endpoints) close();
     this.imports?.close();
-  }
-
-  /** Undefined if the reply depends on more than the request's subject, headers and inbox. */
-  private kindOf({ msg, origin }: Incoming, decide: (user: string) => object | undefined): RejectedKind | undefined {
-    const sender = this.senderOf(msg);
-    if (origin === undefined || !sender.ok || sender.value.tag !== "") return undefined;
-    const replyPrefix = replyPrefixOf(origin);
-    if (replyPrefix === undefined || replyContextOf(msg, "") !== undefined) return undefined;
-    return {
-      sid: msg.sid,
-      subject: Buffer.from(msg.subject),
-      headers: Buffer.from(headerTextOf(msg), "latin1"),
-      replyPrefix,
-      decide: () => {
-        const body = decide(origin.user);
-        if (body !== undefined) this.tally.taken++;
-        return body;
-      },
-      encode: (body) => {
-        const { bytes, headers } = this.replies.encode(body, sender.value.form ?? "json");
-        return { bytes, headers: Buffer.from(headerBlockOf(headers)) };
-      },
-    };
   }
 
   private subscribe(subject: string, receive: Receive, queue: string | undefined): Subscription {

@@ -5,7 +5,6 @@
 import type { Msg, Subscription } from "nats";
 import type { Boundary } from "../platform/boundary.js";
 import type { HeaderLines } from "./header-lines.js";
-import type { RepeatedRejections } from "./repeated-rejections.js";
 
 /** A permission violation reported by the server. */
 export interface Denied {
@@ -21,8 +20,6 @@ export interface Transport {
   subscribe(subject: string, take: (msg: Msg) => void, queue?: string): Subscription;
   /** Throws if the message is too large or the transport has closed. */
   publish(subject: string, payload?: Uint8Array, reply?: string, headers?: HeaderLines): void;
-  /** While a message is delivered: a cheaper way to reject similar ones that arrived with it. */
-  rejections?(): RepeatedRejections | undefined;
   /** The largest payload that leaves room for headers within the server's limit. */
   maxBodyBytes(): number;
   isUp(): boolean;

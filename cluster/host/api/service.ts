@@ -95,9 +95,10 @@ export function openService({ connection, inbox, requests, actor, id, version, l
     const { subject, reply = "", origin } = incoming;
     const endpoint = endpointFor(subject);
     const startedMs = performance.now();
-    const mayShed = shedding?.mayShed(subject, startedMs) === true;
-    if (mayShed && requests.shed(incoming, (user) => countShed(endpoint, shedding.shedEarly(user, startedMs, subject))))
-      return;
+    if (shedding?.mayShed(subject, startedMs) === true) {
+      const decide = (user: string) => countShed(endpoint, shedding.shedEarly(user, startedMs, subject));
+      if (requests.rejectEarly(incoming, decide) !== undefined) return;
+    }
     const mapped = origin === undefined && isMappedSubject(reply) ? reply : undefined;
     if (mapped !== undefined && mappedSubjects.has(mapped)) {
       const rejection = requests.rejectEarly(incoming, () => subjectInUse);
