@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { connect, type UserLogin } from "../../cluster/client/index.js";
 import { until } from "../../cluster/nats-server/until.js";
-import { collect } from "../../tools/lab/combined/run.js";
+import { collect } from "../../tools/lab/workload/run.js";
 import { hangMs } from "../hang.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 

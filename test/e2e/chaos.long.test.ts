@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as z from "zod";
-import type { Entry } from "../../tools/lab/consistency/history.js";
-import { entryLine, historyOf } from "../../tools/lab/consistency/history-file.js";
+import type { Entry } from "../../tools/lab/workload/keys/history.js";
+import { entryLine, historyOf } from "../../tools/lab/workload/keys/history-file.js";
 import { unwrap } from "../cluster/nats-server/support.js";
 
 const scripts = fileURLToPath(new URL("../../tools/lab", import.meta.url));

@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { connect, FaultError } from "../../cluster/client/index.js";
 import { until } from "../../cluster/nats-server/until.js";
 import { protocolVersion } from "../../src/base/config/versions.js";
-import { collect } from "../../tools/lab/combined/run.js";
+import { collect } from "../../tools/lab/workload/run.js";
 import { hangMs } from "../hang.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 

@@ -13,7 +13,7 @@ import { startCluster } from "../../cluster/supervisor/cluster.js";
 import { decodeOptions } from "../../cluster/supervisor/options.js";
 import type { RunningCluster } from "../../cluster/supervisor/running.js";
 import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
-import { collect } from "../../tools/lab/combined/run.js";
+import { collect } from "../../tools/lab/workload/run.js";
 import { must } from "../results.js";
 
 const program = new URL("../../scripts/foreshard.js", import.meta.url).pathname;

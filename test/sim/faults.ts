@@ -10,7 +10,7 @@ import { decodeLedgerRecord } from "../../src/control/ledger/record.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
 import { metadataKey } from "../../src/data/fragment/layout.js";
 import { decodeReplicaMetadata, isConsistent } from "../../src/data/fragment/replica.js";
-import type { Plan, WorkloadTable } from "../../tools/lab/consistency/workload.js";
+import type { Plan, WorkloadTable } from "../../tools/lab/workload/keys/plans.js";
 import { damageLeft } from "./check/damage.js";
 import { compact } from "./compaction.js";
 import { calmHost } from "./host.js";

@@ -4,7 +4,6 @@
 
 import { emptyBytes, toHex } from "../../src/base/kernel/bytes.js";
 import type { Random } from "../../src/base/kernel/random.js";
-import { subjects } from "../../src/base/names/subjects.js";
 import { tableNamed } from "../../src/control/ledger/lookup.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
 import { expiryOf, withoutExpiry } from "../../src/data/fragment/expiry.js";
@@ -15,13 +14,12 @@ import { ownerIn } from "../../src/data/query/claims.js";
 import { decodeDocument } from "../../src/data/query/document.js";
 import type { Document } from "../../src/data/query/query.js";
 import { decodeKey } from "../../src/data/table/key.js";
-import type { CheckResult } from "../../tools/lab/consistency/history.js";
+import { type Answer, type Body, ScriptedClients } from "../../tools/lab/workload/keys/connection.js";
+import type { CheckResult } from "../../tools/lab/workload/verdict.js";
 import { damageLeft } from "./check/damage.js";
+import { connectionOf } from "./connection.js";
 import type { World } from "./world.js";
 
-const grantedMs = 2500;
-const tryTimeoutMs = 3000;
-const timeoutMs = 12_000;
 const pauseMs = 100;
 const thinkMs = 200;
 const lookEveryMs = 25;
@@ -35,68 +33,51 @@ const beforeMs = 1500;
 
 export const peopleTable = { name: "people", partitioning: "range", partitions: 12, sorts: 0 } as const;
 
-type Fields = Readonly<Record<string, unknown>>;
-type Answer = { readonly body: Fields } | { readonly fault: string; readonly message: string };
-
-export class People {
-  readonly codes = new Map<string, number>();
+export class People extends ScriptedClients {
   private readonly violations: string[] = [];
   private judged = 0;
-  private running = 0;
-  private stopped = false;
   private made = 0;
   private isReady = false;
 
   constructor(
     private readonly world: World,
-    private readonly random: Random,
+    random: Random,
     private readonly views: () => readonly ClusterView[],
-  ) {}
-
-  get busy(): number {
-    return this.running;
+  ) {
+    super(connectionOf(world, "t0"), random, thinkMs);
   }
 
   open(): void {
     // This row is never written again, so only the backfill can index it.
-    this.running++;
+    this.busy++;
     const old = { key: people, doc: { mail: "old" }, requestId: "p0" };
-    this.ask(subjects.query("people", "put"), old, () => this.running--);
+    this.ask("people", "put", old, () => this.busy--);
     for (let client = 0; client < clients; client++) {
-      this.running++;
+      this.busy++;
       this.again(() => this.write());
     }
-    this.running++;
+    this.busy++;
     this.world.clock.after(beforeMs, () => this.makeIndex());
     this.watch();
   }
 
-  stop(): void {
-    this.stopped = true;
-  }
-
   private makeIndex(): void {
     const index = { table: "people", name: "by-mail", fields: ["mail"], unique: true };
-    this.ask(subjects.cluster("createIndex"), index, (answer) => {
-      if ("body" in answer) return this.awaitIndex();
+    this.ask("_cluster", "createIndex", index, (answer) => {
+      if (answer.kind === "ok") return this.awaitIndex();
       this.world.clock.after(pauseMs, () => this.makeIndex());
     });
   }
 
   private awaitIndex(): void {
-    this.ask(subjects.cluster("indexes"), { table: "people" }, (answer) => {
-      const [line] = "body" in answer ? (answer.body.indexes as readonly Fields[]) : [];
+    this.ask("_cluster", "indexes", { table: "people" }, (answer) => {
+      const [line] = answer.kind === "ok" ? (answer.body.indexes as readonly Body[]) : [];
       this.isReady = line?.state === "ready";
       if (line?.state === "refused")
         this.violations.push(`the index build failed although all addresses differ: ${String(line.why)}`);
-      if (this.isReady || line?.state === "refused") this.running--;
+      if (this.isReady || line?.state === "refused") this.busy--;
       else this.world.clock.after(pauseMs, () => this.awaitIndex());
     });
-  }
-
-  private again(loop: () => void): void {
-    if (this.stopped) this.running--;
-    else this.world.clock.after(this.random.next() * 2 * thinkMs, loop);
   }
 
   /** Addresses are distinct until the index exists. */
@@ -109,11 +90,10 @@ export class People {
     const mail = this.address();
     const requestId = `p${++this.made}`;
     const done = (answer: Answer): void => {
-      if ("body" in answer) this.judged++;
+      if (answer.kind === "ok") this.judged++;
       this.again(() => this.write());
     };
-    const single = (op: string, body: Fields): void =>
-      this.ask(subjects.query("people", op), { key, requestId, ...body }, done);
+    const single = (op: string, body: Body): void => this.ask("people", op, { key, requestId, ...body }, done);
     const draw = this.random.below(10);
     if (draw < 2) return single("insert", { doc: { mail } });
     if (draw < 4) return single("put", { doc: { mail } });
@@ -128,7 +108,7 @@ export class People {
         ? { table: "people", op: "delete", key: other }
         : { table: "people", op: "put", key: other, doc: { mail: this.address() } },
     ];
-    this.ask(subjects.cluster("transact"), { ops, requestId }, done);
+    this.ask("_cluster", "transact", { ops, requestId }, done);
   }
 
   /** Checks a consistent snapshot of all rows, taken directly from the stores. */
@@ -204,24 +184,24 @@ export class People {
 
   /** Checks, after all writes have stopped, that every unused address is available. */
   finish(): void {
-    this.running++;
+    this.busy++;
     this.take(0);
   }
 
   private take(number: number): void {
     if (number >= addresses) {
       // An acknowledged commit may not have reached the table of unique values yet.
-      this.world.clock.after(settleMs, () => this.running--);
+      this.world.clock.after(settleMs, () => this.busy--);
       return;
     }
     const mail = `m${number}`;
     const next = (): void => this.take(number + 1);
-    this.ask(subjects.query("people", "scan"), { filter: { mail } }, (found) => {
-      const rows = "body" in found ? (found.body.rows as readonly Fields[]) : undefined;
+    this.ask("people", "scan", { filter: { mail } }, (found) => {
+      const rows = found.kind === "ok" ? (found.body.rows as readonly Body[]) : undefined;
       if (rows === undefined || rows.length > 0) return next();
       const body = { key: people + 1, doc: { mail }, requestId: `p${++this.made}` };
-      this.ask(subjects.query("people", "put"), body, (answer) => {
-        if ("fault" in answer && answer.fault === "EXISTS")
+      this.ask("people", "put", body, (answer) => {
+        if (answer.kind !== "ok" && answer.code === "EXISTS")
           this.violations.push(`the unused address ${mail} was rejected: ${answer.message}`);
         next();
       });
@@ -251,23 +231,6 @@ export class People {
           violations.push(`${mail} is claimed by row ${owner}, which has ${String(has.get(owner))}`);
     }
     return { checker: "addresses are unique", unit: "writes", judged, needed: 1, violations };
-  }
-
-  private ask(subject: string, body: Fields, done: (answer: Answer) => void): void {
-    const untilMs = this.world.clock.nowMs + timeoutMs;
-    const attempt = (): void => {
-      this.world.network.ask("t0", subject, { ...body, deadlineMs: grantedMs }, tryTimeoutMs, (outcome) => {
-        const answer = outcome.kind === "answer" ? (outcome.body as Fields) : {};
-        const fault = outcome.kind === "answer" ? (answer.fault as Fields | undefined) : { code: "UNKNOWN_OUTCOME" };
-        const code = String(fault?.code ?? "ok");
-        this.codes.set(code, (this.codes.get(code) ?? 0) + 1);
-        if (fault === undefined) return done({ body: answer });
-        const isFinal = code === "EXISTS" || code === "CONFLICT" || code === "NOT_FOUND" || code === "NOT_POSSIBLE";
-        if (isFinal || this.world.clock.nowMs > untilMs) return done({ fault: code, message: String(fault.message) });
-        this.world.clock.after(pauseMs, attempt);
-      });
-    };
-    attempt();
   }
 }
 

@@ -8,10 +8,13 @@ import { seededRandom } from "../../src/base/kernel/random.js";
 import { subjects } from "../../src/base/names/subjects.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
 import { defaultSharing, type Sharing } from "../../src/replication/log/shared-writer.js";
-import type { Feature } from "../../tools/lab/combined/features.js";
-import { type CheckResult, type Entry, passed } from "../../tools/lab/consistency/history.js";
-import { Transactions, type TransactionsWorld, transactionTable } from "../../tools/lab/consistency/transactions.js";
-import { createWorkload, type WorkloadTable } from "../../tools/lab/consistency/workload.js";
+import type { Feature } from "../../tools/lab/workload/features.js";
+import { codesOf } from "../../tools/lab/workload/keys/checks.js";
+import { KeyClients } from "../../tools/lab/workload/keys/clients.js";
+import type { Entry } from "../../tools/lab/workload/keys/history.js";
+import { createPlans, type WorkloadTable } from "../../tools/lab/workload/keys/plans.js";
+import { Transactions, transactionTable } from "../../tools/lab/workload/keys/transactions.js";
+import { type CheckResult, passed } from "../../tools/lab/workload/verdict.js";
 import type { CacheCounts } from "./cache.js";
 import type { Cast, Shape } from "./cast.js";
 import { damageLeft } from "./check/damage.js";
@@ -20,7 +23,7 @@ import { longestCopyMs, unsettled } from "./check/replicas.js";
 import { type Thrash, ThrashMeter } from "./check/thrash.js";
 import { foldLedger, followLedgers } from "./check/views.js";
 import { witnessOf } from "./check/witness.js";
-import { Clients } from "./clients.js";
+import { connectionOf } from "./connection.js";
 import { FakeForecaster, wildCapacityQps, wildCoolDownMs } from "./fake-forecaster.js";
 import { Faults } from "./faults.js";
 import type { Mutant } from "./mutants.js";
@@ -121,23 +124,28 @@ export function run(options: RunOptions): Run {
   const world = new World({ seed: options.seed, shape, cast: options.cast, trace, tamper: options.mutant?.tamper?.() });
   options.mutant?.prepare?.(world);
   const tables = tablesFor(random.fork("tables").next());
-  const services = new Services(world, random.fork("services"), profile.everyS.has("wallJump"));
+  const services = new Services(connectionOf(world, "s0"), random.fork("services"), profile.everyS.has("wallJump"));
   const lateTries = profile.link.duplicate > 0 || profile.link.straggle > 0;
-  const transactions = new Transactions(transactionsWorld(world), random.fork("transactions"), lateTries);
-  const workload = createWorkload(random.fork("workload"), {
+  const transactions = new Transactions(connectionOf(world, "t0"), random.fork("transactions"), lateTries);
+  const plans = createPlans(random.fork("workload"), {
     tables,
     hot: profile.hotKeys ? 0.6 : 0.1,
     maxStaleMs: 800,
     relaxed: 0.3,
   });
-  const clients = new Clients(world, workload, random.fork("clients"), profile.thinkMs);
+  const clients = new KeyClients(plans, random.fork("clients"), {
+    clients: 6,
+    thinkMs: profile.thinkMs,
+    retryForMs: 12_000,
+    connectionOf: (client) => connectionOf(world, `u${client}`),
+  });
   const watchers = new Watchers(world, random.fork("watchers"));
   const late: string[] = [];
   const witness = witnessOf(world.log);
   const ledgers = followLedgers(witness, shape.partitions);
   const people = new People(world, random.fork("people"), ledgers);
   const cut = [...tables, transactionTable, peopleTable];
-  const faults = new Faults(world, profile, faultsRandom(random), workload.finalReads(), cut, ledgers);
+  const faults = new Faults(world, profile, faultsRandom(random), plans.finalReads(), cut, ledgers);
   const fakeForecaster = options.wild === true ? new FakeForecaster(world, random.fork("prophet"), ledgers) : undefined;
   const nodeStarter =
     fakeForecaster?.scales === true ? new NodeStarter(world, random.fork("starter"), ledgers) : undefined;
@@ -157,7 +165,7 @@ export function run(options: RunOptions): Run {
   const indexed = makeIndexes(world, wanted);
   if (!waitFor(world, timeouts.tablesMs, () => indexed.done === wanted.length))
     late.push("creating the indexes timed out");
-  clients.open(6);
+  clients.start();
   services.open();
   transactions.open();
   people.open();
@@ -191,7 +199,7 @@ export function run(options: RunOptions): Run {
   watchers.stop();
   if (!waitFor(world, timeouts.clientsMs, () => watchers.busy === 0)) late.push("change feeds did not catch up");
   const finals = { left: 0, failed: 0 };
-  for (const plan of workload.finalReads()) {
+  for (const plan of plans.finalReads()) {
     finals.left++;
     clients.run(0, plan, (entry) => {
       finals.left--;
@@ -228,7 +236,7 @@ export function run(options: RunOptions): Run {
     verdicts,
     operations: clients.history.length,
     acknowledged: clients.history.filter((entry) => entry.ending === "ok").length,
-    codes: Object.fromEntries(clients.codes),
+    codes: codesOf(clients.history),
     thrash: meter?.score,
     nodes: nodeStarter?.counts,
   };
@@ -362,12 +370,4 @@ function makeTables(world: World, tables: readonly WorkloadTable[]): { done: num
     world.clock.after(200, ask);
   }
   return made;
-}
-
-function transactionsWorld({ clock, network }: World): TransactionsWorld {
-  return {
-    nowMs: () => clock.nowMs,
-    after: (ms, work) => void clock.after(ms, work),
-    ask: (subject, body, timeoutMs, done) => void network.ask("t0", subject, body, timeoutMs, done),
-  };
 }

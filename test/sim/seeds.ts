@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Piscina } from "piscina";
-import { passed, describe as text } from "../../tools/lab/consistency/history.js";
+import { passed, describe as text } from "../../tools/lab/workload/verdict.js";
 import { assertReadsPlanned } from "./check/blocking-reads.js";
 import { maxMutantSeeds, mutants, secondsFor, seedsFor } from "./mutants.js";
 import type { RunReport } from "./run.js";

@@ -4,16 +4,15 @@
 
 import type { Random } from "../../src/base/kernel/random.js";
 import { subjects } from "../../src/base/names/subjects.js";
-import type { Feed, FeedChange } from "../../tools/lab/consistency/feed.js";
-import { keyFromAnswer } from "../../tools/lab/consistency/workload.js";
+import { fieldsOf } from "../../tools/lab/workload/keys/clients.js";
+import type { Feed, FeedChange } from "../../tools/lab/workload/keys/feed.js";
+import { keyFromAnswer } from "../../tools/lab/workload/keys/plans.js";
 import type { World } from "./world.js";
 
 const waitMs = 400;
 const answerMs = 3500;
 const againMs = 100;
 const pageLimit = 50;
-
-type Fields = Readonly<Record<string, unknown>>;
 
 export class Watchers {
   readonly feeds: Feed[] = [];
@@ -86,10 +85,6 @@ export class Watchers {
   private nowNs(): number {
     return Math.round(this.world.clock.nowMs * 1e6);
   }
-}
-
-function fieldsOf(value: unknown): Fields | undefined {
-  return typeof value === "object" && value !== null && !Array.isArray(value) ? (value as Fields) : undefined;
 }
 
 function changeOf(table: string, change: unknown): FeedChange {

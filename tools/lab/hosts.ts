@@ -6,16 +6,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
 import { until } from "../../cluster/nats-server/until.js";
-import { describe, passed } from "./consistency/history.js";
 import { startMachines } from "./hosts/cluster.js";
 import { refuse, runInNamespaces } from "./hosts/inside.js";
 import type { Machine } from "./hosts/machine.js";
 import { setLink, type Topology } from "./hosts/networks.js";
-import { countOf } from "./live/checks.js";
 import type { Cleanup } from "./live/cleanup.js";
 import { printProgress, printTable, secondsText } from "./live/figures.js";
-import { isIntact, openWorkloads, readBack, type Workloads } from "./live/fixture.js";
 import { readViews, underReplicated } from "./live/locations.js";
+import { countOf } from "./workload/keys/checks.js";
+import { isIntact, openWorkloads, readBack, type Workloads } from "./workload/keys/fixture.js";
+import { describe, passed } from "./workload/verdict.js";
 
 const baselineMs = 5_000;
 const recoveryLimitMs = 90_000;

@@ -3,10 +3,10 @@
 
 import { readFile } from "node:fs/promises";
 import { Command } from "commander";
-import { describe, passed } from "./consistency/history.js";
-import { historyOf } from "./consistency/history-file.js";
-import { checkHistory } from "./live/checks.js";
 import { printProgress } from "./live/figures.js";
+import { checkHistory } from "./workload/keys/checks.js";
+import { historyOf } from "./workload/keys/history-file.js";
+import { describe, passed } from "./workload/verdict.js";
 
 const shown = 5;
 const command = new Command("judge")

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import type { Fields } from "../../../cluster/client/call.js";
 import { type Client, Table } from "../../../cluster/client/index.js";
-import { collect } from "../../../tools/lab/combined/run.js";
+import { collect } from "../../../tools/lab/workload/run.js";
 
 interface Order {
   readonly amount: number;

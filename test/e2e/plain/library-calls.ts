@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import type { Client, Key, Table, Transaction, TransactionTable } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import type { DataOperationName } from "../../../src/api/protocol/data-operations.js";
-import { collect } from "../../../tools/lab/combined/run.js";
+import { collect } from "../../../tools/lab/workload/run.js";
 import { hangMs } from "../../hang.js";
 
 /** The user may write `orders` and `stock` if it is a writer, and only read `prices`. */

@@ -6,7 +6,7 @@ import { connect, headers, PermissionViolationError } from "@nats-io/transport-n
 import { Packr } from "msgpackr";
 import type { Call, Fields } from "../../../cluster/client/call.js";
 import { isDataOperation } from "../../../src/api/protocol/data-operations.js";
-import { plainCall } from "../../../tools/lab/combined/plain-call.js";
+import { plainCall } from "../../../tools/lab/workload/plain-call.js";
 import { schemaError } from "../../scripts/schemas/published.js";
 
 export const contentTypes = ["application/msgpack", "application/json", "application/vnd.foreshard+json"] as const;

@@ -5,7 +5,7 @@ import type { Fields } from "../../../cluster/client/call.js";
 import { createClient } from "../../../cluster/client/client.js";
 import { type Client, type EmbeddedCluster, startCluster, type UserLogin } from "../../../cluster/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
-import { collect } from "../../../tools/lab/combined/run.js";
+import { collect } from "../../../tools/lab/workload/run.js";
 import { hangMs } from "../../hang.js";
 import { type LibraryCall, libraryCalls } from "./library-calls.js";
 import { type ContentType, contentTypes, openPlainClient, type PlainClient } from "./plain-client.js";

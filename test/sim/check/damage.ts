@@ -5,7 +5,7 @@ import { compareBytes } from "../../../src/base/kernel/bytes.js";
 import type { ClusterView } from "../../../src/control/ledger/view.js";
 import { rowRange } from "../../../src/data/fragment/layout.js";
 import { prefixOfParked, readParked } from "../../../src/data/fragment/parked.js";
-import type { CheckResult } from "../../../tools/lab/consistency/history.js";
+import type { CheckResult } from "../../../tools/lab/workload/verdict.js";
 import type { SimStore } from "../store.js";
 import type { World } from "../world.js";
 

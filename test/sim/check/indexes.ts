@@ -3,7 +3,7 @@
 import type { ClusterView } from "../../../src/control/ledger/view.js";
 import { metadataKey } from "../../../src/data/fragment/layout.js";
 import { decodeReplicaMetadata, isCompleteReplica } from "../../../src/data/fragment/replica.js";
-import type { CheckResult } from "../../../tools/lab/consistency/history.js";
+import type { CheckResult } from "../../../tools/lab/workload/verdict.js";
 import { indexFaults } from "../../src/data/indexes/agree.js";
 import type { World } from "../world.js";
 

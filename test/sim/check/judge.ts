@@ -1,11 +1,10 @@
 // Runs all checkers after a simulation.
 
 import type { Hash } from "../../../src/base/kernel/hash.js";
-import { checkAnswers } from "../../../tools/lab/consistency/answers.js";
-import { checkFeeds, type Feed } from "../../../tools/lab/consistency/feed.js";
-import type { CheckResult, Entry } from "../../../tools/lab/consistency/history.js";
-import { checkLinearizable } from "../../../tools/lab/consistency/linearizable.js";
-import { checkAppliedOnce, checkBatches, checkScans, checkStaleReads } from "../../../tools/lab/consistency/reads.js";
+import { checkHistory } from "../../../tools/lab/workload/keys/checks.js";
+import { checkFeeds, type Feed } from "../../../tools/lab/workload/keys/feed.js";
+import type { Entry } from "../../../tools/lab/workload/keys/history.js";
+import type { CheckResult } from "../../../tools/lab/workload/verdict.js";
 import type { Faults } from "../faults.js";
 import type { World } from "../world.js";
 import { checkDamage } from "./damage.js";
@@ -46,13 +45,8 @@ export function judge(what: Case): readonly CheckResult[] {
       needed: 1,
       violations: world.thrown,
     },
-    checkLinearizable(history, { needed, lateTries }),
-    checkAppliedOnce(history),
-    checkBatches(history),
-    checkStaleReads(history, { toleranceMs, lateTries }),
-    checkScans(history, { toleranceMs, lateTries }),
+    ...checkHistory(history, needed, lateTries),
     checkFeeds(history, what.feeds, what.watched ? 1 : 0),
-    checkAnswers(history),
     checkPrimaries(witness, hash, world.log.counts.lostRecords > 0),
     checkViews(witness, folded, hash),
     checkMoves(witness, folded.length, hash),
@@ -71,6 +65,3 @@ export function judge(what: Case): readonly CheckResult[] {
     { checker: "served in time", unit: "operations", judged: history.length, needed, violations: what.late },
   ];
 }
-
-/** Maximum clock drift between two hosts over the longest staleness bound. */
-const toleranceMs = 20;

@@ -8,7 +8,7 @@ import type { MoveView } from "../../../src/control/ledger/move.js";
 import { decodeLedgerRecord } from "../../../src/control/ledger/record.js";
 import type { ClusterView } from "../../../src/control/ledger/view.js";
 import { decodeRecord } from "../../../src/data/fragment/record.js";
-import type { CheckResult } from "../../../tools/lab/consistency/history.js";
+import type { CheckResult } from "../../../tools/lab/workload/verdict.js";
 import type { Witness } from "./witness.js";
 
 /** Record kinds by fragment and LSN. A rebase may reuse an LSN. */

@@ -4,7 +4,7 @@ import { sameBytes } from "../../../src/base/kernel/bytes.js";
 import type { Hash } from "../../../src/base/kernel/hash.js";
 import { segmentOf } from "../../../src/base/names/log-segments.js";
 import { decodeRecord, type FragmentRecord, lsnBefore } from "../../../src/data/fragment/record.js";
-import type { CheckResult } from "../../../tools/lab/consistency/history.js";
+import type { CheckResult } from "../../../tools/lab/workload/verdict.js";
 import type { Witness } from "./witness.js";
 
 interface Last {

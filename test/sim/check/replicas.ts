@@ -19,7 +19,7 @@ import {
 import { prefixOfParked, readParked } from "../../../src/data/fragment/parked.js";
 import { contains, intersect, sameRange } from "../../../src/data/fragment/range.js";
 import { decodeReplicaMetadata, isCompleteReplica, type Replica } from "../../../src/data/fragment/replica.js";
-import type { CheckResult } from "../../../tools/lab/consistency/history.js";
+import type { CheckResult } from "../../../tools/lab/workload/verdict.js";
 import type { SimStore } from "../store.js";
 import type { World } from "../world.js";
 import { bucketFaults } from "./digests.js";

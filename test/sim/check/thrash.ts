@@ -11,7 +11,7 @@ import type { ClusterView } from "../../../src/control/ledger/view.js";
 import { waivedText } from "../../../src/control/plan/explain.js";
 import { metadataKey } from "../../../src/data/fragment/layout.js";
 import { decodeReplicaMetadata } from "../../../src/data/fragment/replica.js";
-import type { CheckResult } from "../../../tools/lab/consistency/history.js";
+import type { CheckResult } from "../../../tools/lab/workload/verdict.js";
 import type { World } from "../world.js";
 
 /** What a planner did in one run. */

@@ -13,7 +13,7 @@ import {
   viewDigest,
 } from "../../../src/control/ledger/snapshot.js";
 import type { ClusterView } from "../../../src/control/ledger/view.js";
-import type { CheckResult } from "../../../tools/lab/consistency/history.js";
+import type { CheckResult } from "../../../tools/lab/workload/verdict.js";
 import type { Witness } from "./witness.js";
 
 export interface Folded {

@@ -1,7 +1,7 @@
 // Draws the cache misses and disk stalls of a combined run. They have their own random streams.
 
 import type { Random } from "../../../src/base/kernel/random.js";
-import { pick } from "../../../tools/lab/combined/scenario.js";
+import { pick } from "../../../tools/lab/workload/scenario.js";
 import type { CacheConditions } from "../cache.js";
 import type { World } from "../world.js";
 

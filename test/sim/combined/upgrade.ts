@@ -6,7 +6,7 @@ import { protocolVersion } from "../../../src/base/config/versions.js";
 import type { Random } from "../../../src/base/kernel/random.js";
 import { subjects } from "../../../src/base/names/subjects.js";
 import type { ClusterView } from "../../../src/control/ledger/view.js";
-import { asFault } from "../../../tools/lab/combined/run.js";
+import { asFault } from "../../../tools/lab/workload/run.js";
 
 /** Resolves once every ledger is raised. The release is repeated, because a restarted control host holds again. */
 export async function raiseDuring(

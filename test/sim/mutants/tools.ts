@@ -6,7 +6,7 @@ import type { LedgerEvent } from "../../../src/control/ledger/event.js";
 import { decodeLedgerRecord, encodeLedgerRecord } from "../../../src/control/ledger/record.js";
 import { metadataRange } from "../../../src/data/fragment/layout.js";
 import { decodeReplicaMetadata, type Replica } from "../../../src/data/fragment/replica.js";
-import type { Feature } from "../../../tools/lab/combined/features.js";
+import type { Feature } from "../../../tools/lab/workload/features.js";
 import type { FaultKind } from "../profile.js";
 import type { Tamper, Tampered } from "../tap.js";
 import type { World } from "../world.js";

@@ -4,14 +4,14 @@
 // writes again, and checks that replicas are rebuilt and no acknowledged write is lost.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { countOf } from "../live/checks.js";
 import { type Cleanup, createCleanup } from "../live/cleanup.js";
 import { printProgress, printResults, secondsText, spreadText } from "../live/figures.js";
-import { type Fixture, isIntact, openFixture, readBack } from "../live/fixture.js";
 import { leaderNames, readViews, underReplicated } from "../live/locations.js";
 import { busiestServer, handOver } from "../live/nats-admin.js";
 import { nodeLimitsOf } from "../live/node-limits.js";
 import type { Recovery } from "../live/prober.js";
+import { countOf } from "../workload/keys/checks.js";
+import { type Fixture, isIntact, openFixture, readBack } from "../workload/keys/fixture.js";
 import { type BenchOptions, runBench } from "./options.js";
 
 /** Repeated measurements of one kind of failure. */

@@ -1,7 +1,7 @@
 // The interface of a fault: its prerequisites, injection, duration and expected alarms.
 
-import type { Fixture } from "../live/fixture.js";
-import type { Receipts } from "../live/receipts.js";
+import type { Fixture } from "../workload/keys/fixture.js";
+import type { Receipts } from "../workload/keys/receipts.js";
 
 /** A cluster setup that a fault requires. */
 export type Prerequisite = "threeServers" | "wires" | "disk" | "processes";

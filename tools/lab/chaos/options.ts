@@ -4,9 +4,9 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { Command } from "commander";
 import * as z from "zod";
-import { allFeatures, type Feature, featuresOf } from "../combined/features.js";
 import { limitedResources, type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
 import { currentBuild, scriptOf } from "../upgrade/release.js";
+import { allFeatures, type Feature, featuresOf } from "../workload/features.js";
 import { catalogue, defaultFaults, faultNames, kindsOf, needsOf } from "./catalogue.js";
 import type { FaultKind } from "./fault.js";
 

@@ -1,6 +1,6 @@
 // Resource faults: a full disk, and ten times the normal load.
 
-import type { Load } from "../live/load.js";
+import type { KeyClients } from "../workload/keys/clients.js";
 import { type Draw, type FaultContext, type FaultKind, type Injection, seconds } from "./fault.js";
 
 export const floodTable = "flood";
@@ -51,7 +51,7 @@ async function overload({ fixture, flood }: FaultContext, { lastsMs }: Draw): Pr
   };
 }
 
-function answeredPerSecond({ history }: Load): number {
+function answeredPerSecond({ history }: KeyClients): number {
   const sinceNs = (performance.now() - lookBackMs) * 1e6;
   let answered = 0;
   for (let at = history.length - 1; at >= 0 && (history[at]?.returnNs ?? 0) >= sinceNs; at--)

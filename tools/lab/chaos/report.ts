@@ -3,11 +3,12 @@
 // - A fault that this machine does not support is reported as skipped and does not fail the run.
 
 import type { IncidentLine } from "../../../cluster/monitoring/collector/decoders.js";
-import { type CheckResult, describe, type Entry, passed } from "../consistency/history.js";
-import { codesOf, countOf } from "../live/checks.js";
 import { median, printProgress, printTable, secondsText, spreadText } from "../live/figures.js";
 import type { MoveCount } from "../live/mover.js";
-import type { ReceiptCount } from "../live/receipts.js";
+import { codesOf, countOf } from "../workload/keys/checks.js";
+import { type Entry, isRefusal } from "../workload/keys/history.js";
+import type { ReceiptCount } from "../workload/keys/receipts.js";
+import { type CheckResult, describe, passed } from "../workload/verdict.js";
 import type { InjectionResult } from "./injector.js";
 
 export interface Outcome {
@@ -47,6 +48,11 @@ export function failureReasons(outcome: Outcome): readonly string[] {
   ];
 }
 
+/** Rejections by a row condition are normal outcomes. */
+function failureCodes(history: readonly Entry[]): Readonly<Record<string, number>> {
+  return codesOf(history.filter(({ output }) => output.op === "fault" && !isRefusal(output.code)));
+}
+
 function moved({ ended }: MoveCount): number {
   return [...ended].reduce((sum, [end, count]) => sum + (end.endsWith(" done") ? count : 0), 0);
 }
@@ -76,7 +82,7 @@ export function printJson(outcome: Outcome): void {
     receipts,
     flood,
     lost,
-    codes: codesOf(history),
+    codes: failureCodes(history),
     struck: Object.fromEntries(injections(outcome)),
     notTried: Object.fromEntries(impossible),
     recoveryMs,
@@ -125,7 +131,7 @@ export function printOutcome(outcome: Outcome): void {
   }
   for (const example of [...lost.slice(0, 10), ...receipts.examples, ...flood.examples])
     printProgress(`lost or unexpected: ${example}`);
-  const codes = Object.entries(codesOf(history)).map(([code, count]) => `${code} ${count}`);
+  const codes = Object.entries(failureCodes(history)).map(([code, count]) => `${code} ${count}`);
   if (codes.length > 0) printProgress(`failed operations by last error: ${codes.join(", ")}`);
   for (const { node, what, outcome: end, fragments, note } of incidents)
     printProgress(`incident at ${node}: ${what}, ${end}, fragments ${fragments.join(" ")}: ${note}`);

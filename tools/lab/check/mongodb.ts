@@ -9,9 +9,6 @@ import { Command } from "commander";
 import type { Collection } from "mongodb";
 import type { Client, PageOptions, Table } from "../../../cluster/client/index.js";
 import { type Random, seededRandom } from "../../../src/base/kernel/random.js";
-import { drawFilter, drawListing, drawOrder, indexSets } from "../combined/listings.js";
-import type { Doc } from "../combined/order-model.js";
-import { pick } from "../combined/scenario.js";
 import { wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { printChecked, printProgress } from "../live/figures.js";
@@ -19,6 +16,9 @@ import { forEachOf } from "../live/loops.js";
 import { TrialCluster } from "../live/trial-cluster.js";
 import { connectMongo, mongodArguments, mongoMissing } from "../load/peers/mongodb.js";
 import { startServers } from "../load/peers/server.js";
+import { drawFilter, drawListing, drawOrder, indexSets } from "../workload/listings.js";
+import type { Doc } from "../workload/order-model.js";
+import { pick } from "../workload/scenario.js";
 import { mongoFilter, mongoSort } from "./mongodb/translate.js";
 
 const options = new Command("check mongodb")

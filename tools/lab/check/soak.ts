@@ -8,7 +8,6 @@ import { Command, Option } from "commander";
 import { formatDuration } from "../../../src/base/text/duration.js";
 import { duration } from "../bench/options.js";
 import { provenance } from "../comparison/provenance.js";
-import { describe, passed } from "../consistency/history.js";
 import { wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printProgress, printTable } from "../live/figures.js";
@@ -18,6 +17,7 @@ import { growthFailures, type Sample, trendsOf } from "../soak/levels.js";
 import { readResources } from "../soak/resources.js";
 import { runRound } from "../soak/round.js";
 import { openTestbed, type Testbed } from "../soak/testbed.js";
+import { describe, passed } from "../workload/verdict.js";
 
 const sampleIntervalMs = 5000;
 /** In a shorter run, heaps and logs are still filling during the second third. */

@@ -6,10 +6,6 @@ import { join } from "node:path";
 import { Command } from "commander";
 import { connect } from "../../../cluster/client/index.js";
 import { seededRandom } from "../../../src/base/kernel/random.js";
-import { allFeatures, type Deferrable } from "../combined/features.js";
-import { liveEnvironment } from "../combined/live.js";
-import { CombinedWorkload } from "../combined/workload.js";
-import { describe, passed } from "../consistency/history.js";
 import { wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { printProgress, printResults } from "../live/figures.js";
@@ -19,6 +15,10 @@ import { OldApplication } from "../upgrade/old-application.js";
 import { buildCommit, existingBuild, previousCommit } from "../upgrade/release.js";
 import { Rollout } from "../upgrade/rollout.js";
 import { NatsServers } from "../upgrade/servers.js";
+import { allFeatures, type Deferrable } from "../workload/features.js";
+import { liveEnvironment } from "../workload/live.js";
+import { describe, passed } from "../workload/verdict.js";
+import { CombinedWorkload } from "../workload/workload.js";
 
 /** Time from the last step until every valid request must succeed. */
 const recoveryMs = 5000;

@@ -2,7 +2,7 @@
 // for good, and writes of other rows that travel in the same messages must not be affected.
 
 import { type Client, FaultError } from "../../../cluster/client/index.js";
-import { pick } from "../combined/scenario.js";
+import { pick } from "../workload/scenario.js";
 import { allEnded, times } from "./sequences.js";
 import type { Context } from "./testbed.js";
 import type { TrackedTable } from "./tracked-table.js";

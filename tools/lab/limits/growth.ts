@@ -3,7 +3,7 @@
 
 import { limits } from "../../../src/base/config/limits.js";
 import { tenantGroup } from "../../../src/prediction/load/tenant-group.js";
-import { pick } from "../combined/scenario.js";
+import { pick } from "../workload/scenario.js";
 import { expectReadable } from "./audit.js";
 import { isAccepted } from "./boundary.js";
 import { noContents } from "./documents.js";

@@ -3,12 +3,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { defaultTiming, limits } from "../../../src/base/config/limits.js";
 import { partNames } from "../chaos/processes.js";
-import type { Feature } from "../combined/features.js";
-import { liveEnvironment } from "../combined/live.js";
-import { pick } from "../combined/scenario.js";
-import { CombinedWorkload } from "../combined/workload.js";
 import { withCleanup } from "../live/cleanup.js";
 import { leaderNames } from "../live/locations.js";
+import type { Feature } from "../workload/features.js";
+import { liveEnvironment } from "../workload/live.js";
+import { pick } from "../workload/scenario.js";
+import { CombinedWorkload } from "../workload/workload.js";
 import type { Fault, FaultContext } from "./fault.js";
 import { Observers } from "./observers.js";
 import { firstFragment, mergeFirst, splitLast } from "./placement.js";

@@ -3,10 +3,10 @@
 
 import { type Random, seededRandom } from "../../../src/base/kernel/random.js";
 import type { LimitsOptions } from "../chaos/options.js";
-import { describe, passed } from "../consistency/history.js";
 import { type Cleanup, createCleanup } from "../live/cleanup.js";
 import { printProgress, secondsText } from "../live/figures.js";
 import { reset } from "../soak/reset.js";
+import { describe, passed } from "../workload/verdict.js";
 import { audit, checkDeletion, expectReadable } from "./audit.js";
 import { longestStallMs, shortestStallMs } from "./outages.js";
 import { faults, planRounds, type Round } from "./plan.js";

@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type connect, FaultError } from "../../../cluster/client/index.js";
-import type { Programs } from "../combined/live.js";
 import { scriptOf } from "../upgrade/release.js";
+import type { Programs } from "../workload/live.js";
 
 export async function programsOf(build: string): Promise<Programs> {
   const url = pathToFileURL(join(build, "dist", "cluster", "client", "index.js"));

@@ -9,12 +9,12 @@ import type { Call } from "../../../cluster/client/call.js";
 import { createClient } from "../../../cluster/client/client.js";
 import { type Client, FaultError, type UserLogin } from "../../../cluster/client/index.js";
 import type { Random } from "../../../src/base/kernel/random.js";
-import { plainCall } from "../combined/plain-call.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { openQueryClient, type QueryClient } from "../live/query-client.js";
 import { untilFullyReplicated } from "../live/replication.js";
 import { TrialCluster } from "../live/trial-cluster.js";
 import { scriptOf } from "../upgrade/release.js";
+import { plainCall } from "../workload/plain-call.js";
 import { programsOf } from "./programs.js";
 import { errorText, type Verdicts } from "./verdicts.js";
 

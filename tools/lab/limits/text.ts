@@ -1,7 +1,7 @@
 // Seeded text from all of Unicode, with an exact size in UTF-8.
 
 import type { Random } from "../../../src/base/kernel/random.js";
-import { pick } from "../combined/scenario.js";
+import { pick } from "../workload/scenario.js";
 
 /** Characters that decoders, case folding, normalization or line-based formats treat specially. */
 export const specialCharacters: readonly string[] = [

@@ -1,6 +1,6 @@
 // Stores text from all of Unicode in keys, field names and values, and rewrites it in each way that decodes a document.
 
-import { pick } from "../combined/scenario.js";
+import { pick } from "../workload/scenario.js";
 import { canonical, type Doc } from "./documents.js";
 import { allEnded } from "./sequences.js";
 import { type Context, deadline } from "./testbed.js";

@@ -1,7 +1,7 @@
 // Collects the results of the limits profile. A violation ends only its own check, so that one run lists all of them.
 
 import { FaultError, type Key } from "../../../cluster/client/index.js";
-import type { CheckResult } from "../consistency/history.js";
+import type { CheckResult } from "../workload/verdict.js";
 import { canonical, type Doc, excerpt, isIntact } from "./documents.js";
 
 const checks = ["limits", "replies", "reads", "feeds", "copies", "backups", "deletes", "recovery"] as const;

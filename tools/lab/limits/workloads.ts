@@ -2,7 +2,7 @@
 // checks that apply to all.
 
 import { limits } from "../../../src/base/config/limits.js";
-import { pick } from "../combined/scenario.js";
+import { pick } from "../workload/scenario.js";
 import { extendBackupChain } from "./backup-chain.js";
 import { type Group, probeBoundary } from "./boundary.js";
 import { boundariesOf } from "./catalogue.js";

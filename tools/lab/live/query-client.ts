@@ -6,7 +6,12 @@ import * as z from "zod";
 import { fault } from "../../../src/base/kernel/fault.js";
 import { pack, unpack } from "../../../src/base/kernel/msgpack.js";
 import { subjects } from "../../../src/base/names/subjects.js";
-import type { AttemptOutcome } from "../consistency/attempt.js";
+
+/** The outcome of one request. `nobody`: no responders. `silence`: timeout. */
+export type AttemptOutcome =
+  | { readonly kind: "answer"; readonly body: unknown }
+  | { readonly kind: "nobody" }
+  | { readonly kind: "silence" };
 
 /** Cluster address and credentials. */
 export interface Login {

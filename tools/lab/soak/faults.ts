@@ -3,10 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cluster/nats-server/until.js";
 import type { Random } from "../../../src/base/kernel/random.js";
-import { pick } from "../combined/scenario.js";
 import { leaderNames } from "../live/locations.js";
 import { type NamedProcess, signal } from "../live/processes.js";
 import { untilFullyReplicated } from "../live/replication.js";
+import { pick } from "../workload/scenario.js";
 import { processesOf, type Testbed } from "./testbed.js";
 
 export interface Fault extends NamedProcess {

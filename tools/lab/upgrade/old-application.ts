@@ -6,10 +6,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import type { Client, connect, FaultError } from "../../../cluster/client/index.js";
 import type { Random } from "../../../src/base/kernel/random.js";
-import { collect } from "../combined/run.js";
-import type { CheckResult } from "../consistency/history.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { closedLoop } from "../live/loops.js";
+import { collect } from "../workload/run.js";
+import type { CheckResult } from "../workload/verdict.js";
 
 const accounts = 12;
 const callers = 2;

@@ -1,7 +1,7 @@
 // Random documents and ordered queries that cover every type, long strings, lists and missing fields.
 
 import type { Random } from "../../../../src/base/kernel/random.js";
-import { pick } from "../../../../tools/lab/combined/scenario.js";
+import { pick } from "../../../../tools/lab/workload/scenario.js";
 
 /** Keys of values with these prefixes end just before, at and after the length of an index entry. */
 const stems = [220, 221, 222, 223, 300].map((length) => "x".repeat(length));

@@ -15,8 +15,8 @@ import { decodeGroupTerm } from "../../../../src/data/query/grouping.js";
 import { listCheckOf } from "../../../../src/data/query/list-warnings.js";
 import type { Document } from "../../../../src/data/query/query.js";
 import { withTextDates } from "../../../../src/data/query/text-dates.js";
-import { selects } from "../../../../tools/lab/combined/document-model.js";
-import { drawFilter, drawListing } from "../../../../tools/lab/combined/listings.js";
+import { selects } from "../../../../tools/lab/workload/document-model.js";
+import { drawFilter, drawListing } from "../../../../tools/lab/workload/listings.js";
 import { faultOf, must } from "../../../results.js";
 
 const bedroom = { kind: "bedroom", beds: 1 };

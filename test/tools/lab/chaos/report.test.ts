@@ -1,7 +1,7 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert";
 import type { InjectionResult } from "../../../../tools/lab/chaos/injector.js";
 import { failureReasons, type Outcome } from "../../../../tools/lab/chaos/report.js";
-import type { ReceiptCount } from "../../../../tools/lab/live/receipts.js";
+import type { ReceiptCount } from "../../../../tools/lab/workload/keys/receipts.js";
 
 const receipts: ReceiptCount = { acknowledged: 5, failed: 0, unknown: 0, lost: 0, strange: 0, examples: [] };
 const healed: InjectionResult = { kinds: ["node"], beganMs: 0, lastedMs: 0, recoveredMs: 900, unheard: [] };

@@ -1,7 +1,7 @@
 // Translates the queries of `combined/listings.ts` for MongoDB. Each guard below is one of the differences that the manual lists.
 
-import { isOperator, selects } from "../../combined/document-model.js";
-import { type Doc, isObject, type OrderBy } from "../../combined/order-model.js";
+import { isOperator, selects } from "../../workload/document-model.js";
+import { type Doc, isObject, type OrderBy } from "../../workload/order-model.js";
 
 const notList = { $not: { $type: "array" } };
 const scalarTypes = ["null", "bool", "number", "string", "date", "binData"];
