@@ -23,7 +23,7 @@ const raise = { filter: { city: "Oslo" }, change: { price: { add: 5 } } };
 
 /** Resolves to all output, preceded by the exit code unless that is 0. */
 function execute(script: string, args: readonly string[], url = ""): Promise<string> {
-  const program = fileURLToPath(new URL(`../../scripts/${script}.js`, import.meta.url));
+  const program = fileURLToPath(new URL(`../../${script}.js`, import.meta.url));
   return new Promise((resolve) =>
     execFile(process.execPath, [program, ...args], { env: { ...process.env, FORESHARD_URL: url } }, (error, out, err) =>
       resolve(`${error ? `exit ${error.code}: ` : ""}${out}${err}`),
@@ -34,7 +34,7 @@ function execute(script: string, args: readonly string[], url = ""): Promise<str
 describe("a migration", function () {
   this.timeout(300_000);
   const guarded = new GuardedCluster();
-  const run = (...args: string[]): Promise<string> => execute("foreshard", args, guarded.cluster.natsUrl);
+  const run = (...args: string[]): Promise<string> => execute("scripts/foreshard", args, guarded.cluster.natsUrl);
   const listings = () => guarded.client.table<Listing, string>(name);
   const prices = async () => (await collect(listings().scan())).map(({ doc }) => doc.price);
 
@@ -117,6 +117,6 @@ describe("a migration", function () {
 describe("npm run check -- update-range", function () {
   this.timeout(300_000);
   it("passes with a few rows", async () => {
-    assert.doesNotMatch(await execute("lab/check/update-range", ["--rows", "4000", "--pause", "1"]), /^exit/);
+    assert.doesNotMatch(await execute("tools/lab/check/update-range", ["--rows", "4000", "--pause", "1"]), /^exit/);
   });
 });

@@ -2,15 +2,11 @@
 // - They wrap actors or alter the simulated environment. The product contains no code for them.
 // - A mutant that no seed catches reveals a gap in the checkers, and fails the run.
 
-import { compacting } from "./mutants/compacting.js";
 import { copying } from "./mutants/copying.js";
 import { interactions } from "./mutants/interactions.js";
 import { leading } from "./mutants/leading.js";
-import { logMoves } from "./mutants/log-moves.js";
 import { moving } from "./mutants/moving.js";
-import { ordering } from "./mutants/ordering.js";
 import { parking } from "./mutants/parking.js";
-import { phantoms } from "./mutants/phantoms.js";
 import { reading } from "./mutants/reading.js";
 import { reshaping } from "./mutants/reshaping.js";
 import { restoring } from "./mutants/restoring.js";
@@ -19,7 +15,6 @@ import { sharing } from "./mutants/sharing.js";
 import { tenants } from "./mutants/tenants.js";
 import type { Mutant } from "./mutants/tools.js";
 import { transactions } from "./mutants/transactions.js";
-import { values } from "./mutants/values.js";
 import { writing } from "./mutants/writing.js";
 import { firstStrikeMs } from "./profile.js";
 
@@ -28,22 +23,17 @@ export type { Mutant } from "./mutants/tools.js";
 export const mutants: readonly Mutant[] = [
   ...writing,
   ...sharing,
-  ...logMoves,
   ...leading,
   ...reading,
   ...copying,
-  ...compacting,
   ...parking,
   ...moving,
   ...reshaping,
   ...services,
   ...transactions,
-  ...values,
-  ...ordering,
   ...interactions,
   ...restoring,
   ...tenants,
-  ...phantoms,
 ];
 
 /** The number of seeds within which each mutant must be caught. */

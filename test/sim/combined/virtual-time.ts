@@ -3,12 +3,11 @@
 // completes in the order of the calls.
 
 import crypto from "node:crypto";
-import files from "node:fs/promises";
+import files, { type FileHandle } from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
 import type { Random } from "../../../src/base/kernel/random.js";
 import { type Alarm, type Clock, epochMs } from "../clock.js";
-import { serialFiles } from "./serial-files.js";
 
 interface Wasm {
   readonly Module: new (bytes: unknown) => object;
@@ -122,4 +121,32 @@ export function override(target: object, values: object): () => void {
 async function drain(): Promise<void> {
   do await timers.setImmediate();
   while (process.getActiveResourcesInfo().some((name) => name.startsWith("FSReq") || name.endsWith("CloseReq")));
+}
+
+type Operation = (...args: unknown[]) => Promise<unknown>;
+
+const functions = ["mkdir", "readdir", "readFile", "rename", "rm", "stat", "writeFile"];
+const methods = ["appendFile", "close", "datasync", "read", "sync", "writeFile"];
+
+/** Replacements for the functions of `node:fs/promises`, which run one at a time instead of completing in any order. */
+function serialFiles(): object {
+  let last: Promise<unknown> = Promise.resolve();
+  const queued = (target: object, name: string): Operation => {
+    const operation: Operation = Reflect.get(target, name);
+    return (...args) => {
+      const result = last.then(() => operation.apply(target, args));
+      last = result.catch(() => undefined);
+      return result;
+    };
+  };
+  const allQueued = (target: object, names: readonly string[]): object =>
+    Object.fromEntries(names.map((name) => [name, queued(target, name)]));
+  const open = queued(files, "open");
+  return {
+    ...allQueued(files, functions),
+    async open(...args: unknown[]): Promise<FileHandle> {
+      const handle = (await open(...args)) as FileHandle;
+      return Object.assign(handle, allQueued(handle, methods));
+    },
+  };
 }

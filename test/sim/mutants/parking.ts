@@ -1,10 +1,11 @@
-// Injected bugs in parking rows and in copying over them.
+// Injected bugs in a node's store: parking rows, copying over them, and compaction.
 
 import { type Bytes, joinBytes, sameBytes } from "../../../src/base/kernel/bytes.js";
 import type { Effect } from "../../../src/base/kernel/effect.js";
 import { fieldsOf } from "../../../src/base/kernel/fields.js";
 import { indexesRange, isRowKey, parkedKey } from "../../../src/data/fragment/layout.js";
 import { encodeSummary, readSummaries } from "../../../src/replication/tracking/summary.js";
+import { skipsReplay } from "../compaction.js";
 import { type Mutant, onEffects, replied } from "./tools.js";
 
 export const parking: readonly Mutant[] = [
@@ -57,6 +58,13 @@ export const parking: readonly Mutant[] = [
     what: "a node forgets the parked ranges of a dropped table, but keeps their rows",
     features: ["park", "drop"],
     tamper: onEffects("node", (effect) => (isDiscard(effect) ? { ...effect, clears: [] } : effect)),
+  },
+  {
+    name: "compactionLosesWrites",
+    what: "the compacted file lacks the commits made while it was being written",
+    needs: ["compaction"],
+    features: ["counters", "faults"],
+    prepare: (world) => void skipsReplay.add(world),
   },
 ];
 

@@ -1,4 +1,4 @@
-// Injected bugs in strong and bounded reads, pagination, change feeds and aggregates.
+// Injected bugs in strong and bounded reads, pagination, ordered scans, change feeds and aggregates.
 
 import { type Fields, type Mutant, onEffects, onMessages, onOps, replied } from "./tools.js";
 
@@ -98,4 +98,30 @@ export const reading: readonly Mutant[] = [
       ),
     ),
   },
+  {
+    name: "cursorIgnoresKey",
+    what: "an ordered scan resumes by value alone, so rows with equal values are lost or repeated",
+    features: ["ordered"],
+    tamper: onOps((op) => {
+      const order = op.order as Fields | undefined;
+      const after = order?.after && { ...order.after, position: new Uint8Array(0) };
+      return after === undefined ? op : { ...op, order: { ...order, after } };
+    }),
+  },
+  {
+    name: "frontierDropped",
+    what: "a fragment that stopped early in an index reports that it has no further rows",
+    features: ["ordered"],
+    tamper: onEffects("shard/", (effect) => {
+      if (effect.kind !== "tell" || !("done" in effect.message) || !Array.isArray(effect.message.done)) return effect;
+      return { ...effect, message: { ...effect.message, done: effect.message.done.map(withoutEarlyFrontier) } };
+    }),
+  },
 ];
+
+function withoutEarlyFrontier(done: Fields): Fields {
+  const result = done.result as Fields;
+  return Array.isArray(result.rows) && result.rows.length === 0
+    ? { ...done, result: { ...result, frontier: undefined } }
+    : done;
+}

@@ -1,6 +1,7 @@
-// Injected bugs in indexes, counters, TTL and quotas.
+// Injected bugs in indexes, unique values, counters, TTL and quotas.
 
 import type { Effect, StoreWrite } from "../../../src/base/kernel/effect.js";
+import { subjects } from "../../../src/base/names/subjects.js";
 import { rowKey } from "../../../src/data/fragment/layout.js";
 import { isLockEntry as isLock } from "../../../src/data/fragment/lock-entry.js";
 import { decodeDocument } from "../../../src/data/query/document.js";
@@ -63,6 +64,22 @@ export const services: readonly Mutant[] = [
       return { ...message, outcome: { ...outcome, body: { ...outcome?.body, quotas } } };
     }),
   },
+  {
+    name: "valueTakenTwice",
+    what: "a row claims a unique value that another row has",
+    tamper: onOps((op) =>
+      op.phase !== undefined && Array.isArray(op.steps) ? { ...op, steps: op.steps.map(unconditional) } : op,
+    ),
+  },
+  {
+    name: "oldRowsNotEntered",
+    what: "a unique index is reported as ready without a backfill of existing rows",
+    tamper: onEffects("shard/", (effect) => {
+      if (effect.kind !== "ask" || effect.subject !== subjects.settle) return effect;
+      const body = effect.body as Fields;
+      return body.index === undefined ? effect : { ...effect, body: { ...body, rows: [] } };
+    }),
+  },
 ];
 
 function withSteps(op: Fields, change: (step: Fields) => Fields): Fields {
@@ -93,4 +110,9 @@ function floorOfOldRow(): Tamper {
     }),
   )();
   return { effects: note.effects, ...(judge.message === undefined ? {} : { message: judge.message }) };
+}
+
+/** In these runs, only claims of unique values are conditional puts. */
+function unconditional(step: Fields): Fields {
+  return step.act === "put" ? { ...step, condition: undefined } : step;
 }

@@ -1,7 +1,7 @@
-// Injected bugs in the fencing and delivery of shared log messages.
+// Injected bugs in shared logs: fencing, delivery, subscriptions and moves between streams.
 
 import type { Message } from "../../../src/base/kernel/context.js";
-import { isSharedLog } from "../../../src/base/names/subjects.js";
+import { isSharedLog, segmentOfSubject } from "../../../src/base/names/subjects.js";
 import { metadataKey, rowKey, rowValue } from "../../../src/data/fragment/layout.js";
 import { decodeRecord, versionOf } from "../../../src/data/fragment/record.js";
 import { readReplica } from "../../../src/data/fragment/reshape.js";
@@ -10,7 +10,7 @@ import type { Query } from "../../../src/replication/log/shared-reader.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
 import type { SimStore } from "../store.js";
-import { type Mutant, onMessages } from "./tools.js";
+import { type Mutant, onEffects, onMessages } from "./tools.js";
 
 const isShared = (stream: string, subject: string): boolean =>
   stream.startsWith("FORESHARD_LOG_") && isSharedLog(subject);
@@ -53,6 +53,30 @@ export const sharing: readonly Mutant[] = [
           if (entry.lsn !== released) applyElsewhere(stores, entry.bytes);
       });
     },
+  },
+  {
+    name: "segmentEndsUnfenced",
+    what: "a primary reports the end of a log segment without storing the record that fences it",
+    tamper: onEffects("shard/", (effect, { actor }) => {
+      if (effect.kind !== "append") return effect;
+      const record = decodeRecord(effect.bytes, testHash);
+      if (!record.ok || record.value.kind !== "redirect") return effect;
+      const outcome = { kind: "stored", seq: effect.expectedSeq + 1 };
+      return { kind: "tell", to: actor, message: { kind: "appended", ticket: effect.ticket, outcome } };
+    }),
+  },
+  {
+    name: "movedLogUnfenced",
+    what: "the log ignores the expected sequence in segments after the first",
+    needs: ["leftBehind", "cutFromLog"],
+    prepare: (world) => {
+      world.log.fenced = (_writer, { subject }) => segmentOfSubject(subject) === 0;
+    },
+  },
+  {
+    name: "subscriptionNeverWidens",
+    what: "a node does not subscribe to the subjects of a replica that it gains",
+    tamper: onEffects("node", (effect) => (effect.kind === "refilter" ? undefined : effect)),
   },
 ];
 

@@ -1,4 +1,4 @@
-// Injected bugs in transactions: unlogged votes, forgotten outcomes, unvalidated reads and lost locks.
+// Injected bugs in transactions: unlogged votes, forgotten outcomes, unvalidated reads, lost locks and phantoms.
 // Some also make a race more frequent, which is harmless without the bug.
 
 import type { Message } from "../../../src/base/kernel/context.js";
@@ -8,7 +8,7 @@ import type { Op, OpResult } from "../../../src/data/query/exec.js";
 import { encodeRowRef, type Phase, type PhaseReply, type TransactionId } from "../../../src/data/query/phase.js";
 import type { Tamper } from "../tap.js";
 import type { World } from "../world.js";
-import { type Fields, type Mutant, onEffects, onOps } from "./tools.js";
+import { type Fields, type Mutant, onEffects, onMessages, onOps } from "./tools.js";
 
 const heldKeyspace = 0x09;
 
@@ -56,6 +56,25 @@ export const transactions: readonly Mutant[] = [
             : effect,
         )(),
       ),
+  },
+  {
+    name: "phantomBeforeCommit",
+    what: "a transaction that scans and writes checks only the rows that it saw, so a new row goes unnoticed",
+    features: ["functions"],
+    tamper: onMessages("router", (message) => {
+      const body = message.body as Fields | undefined;
+      if (message.kind !== "request" || !Array.isArray(body?.ops)) return message;
+      return { ...message, body: { ...body, ops: body.ops.flatMap(asRowChecks) } };
+    }),
+  },
+  {
+    name: "phantomDuringCommit",
+    what: "a reserved range admits writers while its transaction commits",
+    features: ["functions"],
+    tamper: onOps((op) => {
+      const phase = op.phase as Fields | undefined;
+      return phase?.kind === "reserve" ? { ...op, phase: { ...phase, ranges: [] } } : op;
+    }),
   },
 ];
 
@@ -159,4 +178,9 @@ function both(first: Tamper, second: Tamper): Tamper {
       return seen === undefined || second.message === undefined ? seen : second.message(seen, where);
     },
   };
+}
+
+function asRowChecks(op: Fields): readonly Fields[] {
+  if (op.op !== "checkRange" || !Array.isArray(op.rows)) return [op];
+  return op.rows.map(({ key, version }: Fields) => ({ table: op.table, op: "check", key, ifVersion: version }));
 }

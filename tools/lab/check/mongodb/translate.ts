@@ -1,4 +1,4 @@
-// Translates the queries of `combined/listings.ts` for MongoDB. Each guard below is one of the differences that the manual lists.
+// Translates the queries of `workload/listings.ts` for MongoDB. Each guard below is one of the differences that the manual lists.
 
 import { isOperator, selects } from "../../workload/document-model.js";
 import { type Doc, isObject, type OrderBy } from "../../workload/order-model.js";
