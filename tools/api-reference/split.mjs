@@ -1,34 +1,36 @@
 // Divides TypeDoc's single page into an index with the functions, a page for each class or interface that has methods,
-// and a page of the remaining types. TypeDoc itself offers only one page in all, or one for every type.
+// and a page of the remaining types for each subject.
+// TypeDoc itself offers only one page in all, or one for every type.
+
+import { subjectOf, subjects } from "./subjects.mjs";
 
 const index = "README.md";
-const types = "types.md";
 
 /** Returns the text of each page by its file name. */
 export function splitReference(text) {
   const [introduction, ...groups] = text.split(/^## /m);
-  const pages = new Map([
-    [index, ""],
-    [types, "# Types\n\n"],
-  ]);
+  const pages = new Map([[index, ""], ...subjects.map(({ file, title }) => [file, `# ${title}\n\n`])]);
+  const classes = [];
   for (const group of groups) {
     const [heading, ...members] = group.replaceAll("\n***\n\n", "\n").split(/^(?=<a id="[\w-]+"><\/a>\n\n### )/m);
     for (const member of members) {
-      const file = fileOf(heading.trim(), member);
-      const surplusLevels = file === index || file === types ? /^#(?=#+ )/gm : /^##(?=#+ )/gm;
+      const name = /^### (?:~~)?(\w+)/m.exec(member)?.[1];
+      const hasOwnPage = heading.trim() === "Classes" || member.includes("\n#### Methods\n");
+      if (hasOwnPage) classes.push({ file: `${name}.md`, title: name });
+      const isFunction = heading.trim() === "Functions";
+      const file = hasOwnPage ? `${name}.md` : isFunction ? index : subjectOf(name, member.includes("\n### ~~")).file;
+      const surplusLevels = hasOwnPage ? /^##(?=#+ )/gm : /^#(?=#+ )/gm;
       pages.set(file, (pages.get(file) ?? "") + member.replace(surplusLevels, ""));
     }
   }
-  const links = [...pages.keys()].filter((file) => file !== index).sort();
-  const contents = links.map((file) => `- [${file.replace(".md", "")}](${file})\n`).join("");
+  classes.sort((a, b) => (a.file < b.file ? -1 : 1));
+  const contents = `Classes and interfaces:\n\n${listOf(classes)}\nTypes by subject:\n\n${listOf(subjects)}`;
   pages.set(index, `${introduction}${contents}\n${pages.get(index)}`);
   return withLinksAcross(pages);
 }
 
-function fileOf(group, member) {
-  if (group === "Functions") return index;
-  const hasOwnPage = group === "Classes" || member.includes("\n#### Methods\n");
-  return hasOwnPage ? `${/^### (?:~~)?(\w+)/m.exec(member)[1]}.md` : types;
+function listOf(pages) {
+  return pages.map(({ file, title }) => `- [${title}](${file})\n`).join("");
 }
 
 function withLinksAcross(pages) {
