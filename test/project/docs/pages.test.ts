@@ -57,12 +57,6 @@ describe("manual", () => {
     assert.ok(pageText("README.md").split(/\s+/).length <= 700, "the README has more than 700 words");
   });
 
-  it("keeps the list of error codes at its released path", () => {
-    const codesIn = (page: string) => pageText(page).match(/^\| `[A-Z][A-Z_]+` \|[^|]*/gm) ?? [];
-    assert.ok(codesIn("docs/PROTOCOL.md").length > 10, "codes to judge");
-    assert.deepEqual(codesIn("docs/PROTOCOL.md"), codesIn("docs/reference/errors.md"));
-  });
-
   it("names only source files that exist", () => {
     const named = pages.flatMap((page) => [
       ...pageText(page).matchAll(/`((?:src|actors|cluster|scripts|test)\/[\w./-]+)`/g),

@@ -3,7 +3,7 @@
 
 import { readFile, writeFile } from "node:fs/promises";
 import { Command } from "commander";
-import { pageFiles, requireSections, savedResults, withTables } from "../comparison/page.js";
+import { pageFile, requireSections, savedResults, withTables } from "../comparison/page.js";
 import { runTrial } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 
@@ -13,8 +13,9 @@ new Command("bench tables")
 
 await runTrial(async () => {
   const saved = savedResults();
-  requireSections(await Promise.all(pageFiles.map((file) => readFile(file, "utf8"))), saved);
-  for (const file of pageFiles) await writeFile(file, withTables(await readFile(file, "utf8"), saved));
+  const page = await readFile(pageFile, "utf8");
+  requireSections(page, saved);
+  await writeFile(pageFile, withTables(page, saved));
   printProgress(saved.size === 0 ? "docs/benchmarks has no results" : `wrote ${[...saved.keys()].join(", ")}`);
   return true;
 });

@@ -1,8 +1,8 @@
-// The results of `bench forecast`, as saved by `--save`, and their table.
+// The results of `bench forecast`, as saved by `--save`.
 
 import * as z from "zod";
-import { geometricMean, meanScore } from "./forecast-score.js";
-import { originSchema, originText, table } from "./markdown.js";
+import { geometricMean } from "./forecast-score.js";
+import { originSchema } from "./markdown.js";
 
 const accuracy = z.object({
   trace: z.string(),
@@ -36,17 +36,4 @@ export function ratiosOf(traces: readonly Accuracy[]): Ratio[] {
     );
     return { model, ratio: geometricMean(ratios), traces: ratios.length };
   });
-}
-
-export function forecastReportOf(results: Forecasts): string {
-  const { cover90, cover95, cover99 } = meanScore(results.accuracy);
-  const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
-  const rows = ratiosOf(results.accuracy)
-    .toSorted((a, b) => b.ratio - a.ratio)
-    .map(({ model, ratio, traces }) => [`\`${model}\``, ratio.toFixed(2), String(traces)]);
-  return [
-    originText(results),
-    `The 90 % interval covered ${percent(cover90)} of the values, the 95 % quantile ${percent(cover95)}, and the 99 % quantile ${percent(cover99)}.`,
-    table(["reference", "Foreshard's relative loss", "traces"], rows),
-  ].join("\n\n");
 }

@@ -1,7 +1,7 @@
 // The tables that a benchmark or check printed, as saved by `bench record`.
 
 import * as z from "zod";
-import { originSchema, originText, table } from "./markdown.js";
+import { originSchema } from "./markdown.js";
 
 export const printedTableSchema = z.object({ head: z.array(z.string()), rows: z.array(z.array(z.string())) });
 
@@ -13,12 +13,3 @@ export const recordedSchema = originSchema.extend({
 });
 
 export type Recorded = z.infer<typeof recordedSchema>;
-
-export function recordedReportOf(recorded: Recorded): string {
-  const cells = (row: readonly string[]): string[] =>
-    row.map((cell) => cell.replaceAll("|", "\\|").replaceAll("\n", " "));
-  return [
-    `${originText(recorded)}${recorded.passed ? "" : " **It failed.**"}`,
-    ...recorded.tables.map(({ head, rows }) => table(cells(head), rows.map(cells))),
-  ].join("\n\n");
-}

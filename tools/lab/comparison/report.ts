@@ -1,4 +1,4 @@
-// Formats the results of a comparison as Markdown, for both the terminal and the manual.
+// Formats the results of a comparison for the terminal.
 
 import { median } from "../live/figures.js";
 import { count, originText, table } from "./markdown.js";

@@ -4,7 +4,7 @@ import * as z from "zod";
 import { maxResizeMs, type Setup, setupSchema } from "../experiment/conditions.js";
 import { backtestVerdicts, policies, type Score, targetVerdicts, verdicts } from "../experiment/score.js";
 import { type CheckedLine, mebibytes, percent } from "../live/figures.js";
-import { count, originSchema, originText, table } from "./markdown.js";
+import { count, originSchema } from "./markdown.js";
 
 const subject = { trace: z.string(), policy: z.enum(policies) };
 
@@ -90,16 +90,4 @@ export function verdictsOf({ scores, predictions, setup, conditions }: SavedRuns
     ["a node's data is larger than its memory", `${memories.toFixed(1)} times`, memories > 1],
     ["the peak takes over half of the disks' read limit", percent(setup.readShare), setup.readShare > 0.5],
   ];
-}
-
-export function scalingReportOf(runs: SavedRuns): string {
-  const { scores, setup } = runs;
-  const commit = [...new Set(scores.map((score) => score.commit))].join(", ");
-  const lines = verdictsOf(runs);
-  return [
-    originText({ ...runs, commit }),
-    ...(setup === undefined ? [] : [setupText(setup)]),
-    table(heads, rowsOf(runs)),
-    lines.map(([what, measured, isMet]) => `- ${isMet ? "Met" : "**Not met**"}: ${what} (${measured}).`).join("\n"),
-  ].join("\n\n");
 }

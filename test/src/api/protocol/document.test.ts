@@ -11,7 +11,7 @@ describe("the protocol's reference", () => {
   const page = (name: string): string => pageText(`docs/reference/${name}.md`);
 
   it("lists every fault code with how to treat it", () => {
-    const listed = rowsIn(page("errors")).map(([code, again]) => [codeIn(code)[0], again]);
+    const listed = rowsIn(pageText("docs/PROTOCOL.md")).map(([code, again]) => [codeIn(code)[0], again]);
     assert.deepEqual(listed, Object.entries(faultCodes));
   });
 

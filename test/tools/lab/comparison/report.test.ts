@@ -1,10 +1,6 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { backtestReportOf, isWithinMargin } from "../../../../tools/lab/comparison/backtests.js";
-import { forecastReportOf } from "../../../../tools/lab/comparison/forecasts.js";
 import { isCompared, variantOf } from "../../../../tools/lab/comparison/names.js";
-import { pageFiles, requireSections, savedResults, withTables } from "../../../../tools/lab/comparison/page.js";
-import { recordedReportOf } from "../../../../tools/lab/comparison/recorded.js";
 import { reportOf } from "../../../../tools/lab/comparison/report.js";
 import type { Results, SystemResult } from "../../../../tools/lab/comparison/results.js";
 import { cpuMsBetween } from "../../../../tools/lab/live/processes.js";
@@ -63,54 +59,6 @@ describe("comparison with other stores", () => {
     const used = (pid: number, cpuMs: number) => ({ pid, cpuMs });
     assert.equal(cpuMsBetween([used(1, 100), used(2, 900)], [used(1, 130), used(3, 20)]), 50);
   });
-
-  describe("in the manual", () => {
-    const saved = new Map([["a.json", results]]);
-    const pageWith = (text: string): string => `above\n<!-- results: a.json -->${text}<!-- end of results -->\nbelow`;
-
-    it("replaces only the marked section", () => {
-      const expected = pageWith(`\n\n${reportOf(results)}\n\n`);
-      assert.equal(withTables(pageWith("\nedited\n"), saved), expected);
-      assert.equal(withTables(expected, saved), expected);
-    });
-
-    it("rejects a missing file, section or end marker", () => {
-      assert.throws(() => withTables(pageWith(""), new Map()), /a.json is missing/);
-      assert.throws(() => requireSections([""], saved), /no section for a.json/);
-      assert.throws(() => withTables(`<!-- results: a.json -->${pageWith("")}`, saved), /must end with/);
-    });
-
-    it("shows the selected table, rows and columns, and always the caption", () => {
-      const head = ["what", "target", "ms"];
-      const rows = [
-        ["idle", "1", "2"],
-        ["a|b", "3", "4"],
-      ];
-      const failed = {
-        ...results,
-        args: [],
-        passed: false,
-        tables: [
-          { head: ["other"], rows: [] },
-          { head, rows },
-        ],
-      };
-      const shown = (selection: string): string =>
-        withTables(`<!-- results: a.json ${selection} --><!-- end of results -->`, new Map([["a.json", failed]]));
-      const [, caption = "", ...rest] = shown("table=2 omit=/idle|target/").split("\n\n");
-      assert.match(caption, /It failed/);
-      assert.deepEqual(rest, ["| what | ms |\n|------|----|\n| a\\|b | 4  |", "<!-- end of results -->"]);
-      assert.throws(() => shown("table=3"), /its result has 2/);
-      assert.throws(() => shown("rows=1"), /cannot read "rows=1"/);
-    });
-
-    it("agrees with the saved results", () => {
-      const pages = pageFiles.map((file) => readFileSync(file, "utf8"));
-      const published = savedResults();
-      requireSections(pages, published);
-      for (const page of pages) assert.equal(page, withTables(page, published), "run `npm run bench -- tables`");
-    });
-  });
 });
 
 describe("report of several backtests", () => {
@@ -139,35 +87,5 @@ describe("report of several backtests", () => {
     ];
     const report = backtestReportOf({ ...origin, traces: [{ ...traceWith(0, 0), scaling }] });
     assert.deepEqual(lastRow(report), ["`shop`", "-", "2 (1.29)", "1 (1.30)", "-"]);
-  });
-});
-
-describe("report of forecast accuracy", () => {
-  it("compares each reference only on the traces that it has, the closest first", () => {
-    const coverage = { cover95: 0.95, cover99: 0.99, maxCover95: 0.9 };
-    const accuracy = [
-      { trace: "a", pinball: 1, cover90: 0.8, ...coverage, references: { naive: 8, rare: 0.5 } },
-      { trace: "b", pinball: 3, cover90: 0.9, ...coverage, references: { naive: 6 } },
-    ];
-    const report = forecastReportOf({ ...resultsOf(), accuracy });
-    const rows = report.split("\n").filter((line) => line.startsWith("| `"));
-    assert.deepEqual(
-      rows.map((row) => row.split(/ *\| */).slice(1, -1)),
-      [
-        ["`rare`", "2.00", "1"],
-        ["`naive`", "0.25", "2"],
-      ],
-    );
-    assert.match(report, /90 % interval covered 85\.0 %/);
-  });
-});
-
-describe("report of a recorded command", () => {
-  it("marks a failed run, and keeps each cell in its column", () => {
-    const recorded = { ...resultsOf(), args: [], tables: [{ head: ["what"], rows: [["a|b\nc"]] }] };
-    assert.match(recordedReportOf({ ...recorded, passed: false }), /\*\*It failed\.\*\*/);
-    const report = recordedReportOf({ ...recorded, passed: true });
-    assert.doesNotMatch(report, /failed/);
-    assert.equal(report.split("\n").at(-1), "| a\\|b c |");
   });
 });

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 import { streams } from "../../../../src/base/names/subjects.js";
-import { soakReportOf, soakSchema } from "../../../../tools/lab/comparison/soak.js";
 import { drawFault } from "../../../../tools/lab/soak/faults.js";
 import { growthFailures, type Resource, trendsOf } from "../../../../tools/lab/soak/levels.js";
 import { categoryOf } from "../../../../tools/lab/soak/resources.js";
@@ -33,22 +32,6 @@ describe("soak check", () => {
     const sockets = (minute: number): number => 25 + Math.floor(minute / 3);
     assert.deepEqual(failuresOf("memory MiB", heap), ["memory MiB of n1: grows"]);
     assert.deepEqual(failuresOf("descriptors", sockets), ["descriptors of n1: grows"]);
-  });
-
-  it("reports failures and growth from the saved results", () => {
-    const origin = { command: "npm run check -- soak", version: "1.0.0", commit: "abc", date: "d", hardware: "h" };
-    const trends = [{ resource: "disk MiB", owner: "n1", levels: [undefined, 20, 1500], peak: 1600, verdict: "grows" }];
-    const totals = { rounds: 2, checks: 3000, faults: 4 };
-    const saved = JSON.stringify({
-      ...origin,
-      durationMs: 3_600_000,
-      totals,
-      failures: ["seed 2: lost\n  row a"],
-      trends,
-    });
-    const report = soakReportOf(soakSchema.parse(JSON.parse(saved)));
-    assert.match(report, /3,000 checks under 4 faults\. \*\*It failed:\*\*\n\n- seed 2: lost\n\n/);
-    assert.match(report, /\| n1 +\| - +\| 20 +\| 1,500 +\| 1,600 +\| \*\*grows\*\* \|/);
   });
 
   it("fails without samples", () => {
