@@ -11,11 +11,9 @@ export const programs = {
   bench: {
     backtests: lab("bench/backtests", "backtests of several traces, in one table"),
     forecast: lab("bench/forecast", "forecast accuracy on recorded traces"),
-    forecaster: lab("bench/forecaster", "CPU and memory use of the forecaster"),
     large: lab("bench/large", "a table that is much larger than memory, beside PostgreSQL and MongoDB"),
     "node-counts": lab("bench/node-counts", "predictive scaling and its rivals on a folder of traces"),
     peers: lab("bench/peers", "comparison with PostgreSQL, MongoDB, etcd, JetStream KV and earlier commits"),
-    planner: lab("bench/planner", "planning time on large clusters"),
     record: lab("bench/record", "runs a benchmark or check, and saves its tables"),
     recovery: lab("bench/recovery", "recovery time after crashes"),
     resize: lab("bench/resize", "cycles between three and six nodes, with tables of two sizes"),
@@ -25,8 +23,6 @@ export const programs = {
   check: {
     availability: lab("check/availability", "availability in each second while a machine is frozen or partitioned"),
     backup: lab("check/backup", "client latency during a backup, and a restore"),
-    capacity: lab("check/capacity", "capacity estimates and overload under CPU limits"),
-    disk: lab("check/disk", "disk space returned after a table is dropped"),
     hostile: test("hostile-table", "the guarantees of docs/operate/security.md"),
     hosts: lab("hosts", "partition and loss of machines, in network namespaces"),
     launch: lab("check/launch", "a tenant that outgrows a node: announced, unannounced and recurring"),

@@ -1,12 +1,11 @@
-// A fresh cluster with a loaded table for capacity measurements, and the capacity that its nodes report.
+// A fresh cluster with a loaded table, for the checks of overload and scaling.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../../../cluster/client/index.js";
 import { limits } from "../../../src/base/config/limits.js";
 import type { Cleanup } from "../live/cleanup.js";
 import type { Finding } from "../live/findings.js";
 import { Heartbeats } from "../live/heartbeats.js";
-import { namedProcessesOf, type ProcessInfo, processTreeOf, proportionalBytesOf } from "../live/processes.js";
+import { proportionalBytesOf } from "../live/processes.js";
 import type { Login } from "../live/query-client.js";
 import { TrialCluster, type TrialClusterOptions } from "../live/trial-cluster.js";
 import { textDocument } from "../load/dataset.js";
@@ -17,15 +16,8 @@ import { Clients } from "../load/processes.js";
 import { sum } from "../load/statistics.js";
 
 export interface TestbedOptions extends TrialClusterOptions {
-  /** Rows per second at which the table is loaded. Default: as fast as one caller can. */
-  readonly preloadRate?: number;
   /** Nodes that are drained before the table is created. */
   readonly drained?: readonly string[];
-}
-
-export interface Usage {
-  readonly cpuMs: number;
-  readonly rssBytes: number;
 }
 
 interface ClientOptions extends Partial<GeneratorOptions> {
@@ -38,7 +30,7 @@ interface ClientOptions extends Partial<GeneratorOptions> {
 export const tableName = "rows";
 export const document = textDocument(980);
 export const fragments = 36;
-export const rowsPerFragment = 100;
+const rowsPerFragment = 100;
 const rowsPerBatch = 20;
 export const rows = fragments * rowsPerFragment;
 
@@ -62,12 +54,8 @@ export class Testbed {
       await Heartbeats.watch(cleanup, cluster),
     );
     for (const node of options.drained ?? []) await testbed.client.admin.drain(node);
-    await testbed.preload(options.preloadRate ?? Number.POSITIVE_INFINITY);
+    await testbed.preload();
     return testbed;
-  }
-
-  get reports(): Heartbeats["reports"] {
-    return this.heartbeats.reports;
   }
 
   checkLeases(): Promise<Finding> {
@@ -82,45 +70,14 @@ export class Testbed {
     return generator;
   }
 
-  /** CPU time and memory of the cluster's processes and the generators, by name. */
-  async usage(): Promise<ReadonlyMap<string, Usage>> {
-    const processes = await processTreeOf(process.pid);
-    const names = this.namesOf(processes);
-    const usage = new Map<string, Usage>();
-    for (const { pid, cpuMs, rssBytes } of processes) {
-      const name = names.get(pid);
-      if (name === undefined) continue;
-      const known = usage.get(name) ?? { cpuMs: 0, rssBytes: 0 };
-      usage.set(name, { cpuMs: known.cpuMs + cpuMs, rssBytes: known.rssBytes + rssBytes });
-    }
-    return usage;
-  }
-
   /** Memory of the cluster's processes and the generators. */
   async memoryBytes(): Promise<number> {
     const families = await Promise.all([this.cluster, ...this.generators].map((one) => one.family()));
     return sum(families.flat().map(({ pid }) => proportionalBytesOf(pid) || 0));
   }
 
-  /** Incidents and moves, either of which can explain an unusual result. */
-  async events(): Promise<readonly string[]> {
-    const { cluster } = this.client;
-    const [incidents, moves] = await Promise.all([cluster.incidents(), cluster.moves(true)]);
-    return [
-      ...incidents.map(({ node, what, note }) => `incident: ${node} ${what} ${note}`),
-      ...moves.map(({ fragment, from, to, why = "" }) => `move: fragment ${fragment} from ${from} to ${to} ${why}`),
-    ];
-  }
-
-  private namesOf(processes: readonly ProcessInfo[]): ReadonlyMap<number, string> {
-    const names = new Map(namedProcessesOf(processes).map(({ pid, name }) => [pid, name]));
-    names.set(this.cluster.pid, "supervisor");
-    for (const pid of this.generators.flatMap(({ pids }) => pids)) names.set(pid, "client");
-    return names;
-  }
-
   /** Sends one small batch at a time, which cannot saturate a node. */
-  private async preload(rate: number): Promise<void> {
+  private async preload(): Promise<void> {
     const deadlineMs = 30_000;
     const splitAt = Array.from({ length: fragments - 1 }, (_, index) => keyOf((index + 1) * rowsPerFragment));
     await this.client.admin.createTable({ name: tableName, partitioning: "range", key: "string", splitAt, deadlineMs });
@@ -128,7 +85,7 @@ export class Testbed {
     for (let first = 0; first < rows; first += rowsPerBatch) {
       const keys = Array.from({ length: rowsPerBatch }, (_, index) => keyOf(first + index));
       const puts = keys.map((key) => ({ op: "put" as const, key, doc: document }));
-      await Promise.all([table.batch(puts, { deadlineMs }), sleep((rowsPerBatch * 1000) / rate)]);
+      await table.batch(puts, { deadlineMs });
     }
   }
 }

@@ -18,8 +18,6 @@ export class Heartbeats {
   readonly reports = new Map<string, NodeCapacity>();
   /** The latest report of each process, including those that have ended. */
   readonly disks = new Map<string, DiskReport>();
-  /** Nodes that have based an estimate on observed saturation. */
-  readonly saturatedNodes = new Set<string>();
   private readonly lastMs = new Map<string, number>();
   private maxGapMs = 0;
   private checkedAtMs = Date.now();
@@ -67,6 +65,5 @@ export class Heartbeats {
     this.lastMs.set(node, nowMs);
     if (disk !== undefined) this.disks.set(`${node} ${incarnation}`, disk);
     if (power !== undefined) this.reports.set(node, power);
-    if (power?.source === "saturation") this.saturatedNodes.add(node);
   }
 }

@@ -105,8 +105,8 @@ export class NodeLimiter {
     }
   }
 
-  limitCpu(nodeCpu = this.limits.nodeCpu ?? []): void {
-    const { cpuPeriod = defaultPeriodMs, isWeighted } = this.limits;
+  limitCpu(): void {
+    const { nodeCpu = [], cpuPeriod = defaultPeriodMs, isWeighted } = this.limits;
     for (const [index, name] of this.names.entries()) {
       const cores = nodeCpu[index] ?? nodeCpu.at(-1) ?? 0;
       this.groups.set(name, "cpu", (version) => quotaFiles(version, cores, cpuPeriod));

@@ -53,8 +53,6 @@ export interface TrialClusterOptions extends NodeLimits {
   readonly more?: readonly string[];
   /** The start script of another build. Default: that of this build. */
   readonly startScript?: string;
-  /** Node.js command-line options. */
-  readonly nodeOptions?: readonly string[];
   /** Added to NODE_OPTIONS, so that they also apply to the hosts. */
   readonly inheritedOptions?: readonly string[];
   /** A module that every process of the cluster imports first. */
@@ -176,7 +174,7 @@ export class TrialCluster {
     const readyFile = join(this.folder, "ready.json");
     await rm(readyFile, { force: true });
     const begunMs = performance.now();
-    const { nodeOptions = [], inheritedOptions = [], startScript = ownStartScript, preloadedModule } = this.options;
+    const { inheritedOptions = [], startScript = ownStartScript, preloadedModule } = this.options;
     const launch = await this.limiter?.launchOption(this.folder);
     const threadFiles = new URL(`./thread-files.js?folder=${encodeURIComponent(this.threadsFolder)}`, import.meta.url);
     const imports = [preloadedModule, this.options.exposesThreads && threadFiles].filter(Boolean);
@@ -186,7 +184,7 @@ export class TrialCluster {
       launch,
       ...imports.map((url) => `--import=${url}`),
     ];
-    const child = spawn(process.execPath, [...nodeOptions, startScript, ...this.commandLine(readyFile)], {
+    const child = spawn(process.execPath, [startScript, ...this.commandLine(readyFile)], {
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,
       env: { ...process.env, ...memoryVariable(this.options), NODE_OPTIONS: inherited.join(" ").trim() },
@@ -201,9 +199,9 @@ export class TrialCluster {
     if (this.options.defersCpuLimit !== true) await this.limitNodes();
   }
 
-  /** Applies or changes the CPU quotas of a cluster that was prepared with `nodeCpu`. */
-  async limitNodes(nodeCpu = this.options.nodeCpu ?? []): Promise<void> {
-    this.limiter?.limitCpu(nodeCpu);
+  /** Applies the CPU quotas of a cluster that was prepared with `nodeCpu`. */
+  async limitNodes(): Promise<void> {
+    this.limiter?.limitCpu();
   }
 
   /** Shuts down gracefully and returns the duration in ms. On timeout, kills the cluster and throws. */

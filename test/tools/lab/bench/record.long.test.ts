@@ -22,12 +22,29 @@ describe("npm run bench -- record", function () {
   afterEach(() => rmSync(folder, { recursive: true }));
 
   it("saves the printed table, and repeats the saved command", async () => {
-    const { stdout } = await record("bench", "planner");
+    const daily = Array.from({ length: 28 * 24 }, (_, hour) => {
+      const load = Math.round(600 + 400 * Math.sin((hour * Math.PI) / 12));
+      return `${new Date(Date.UTC(2026, 0, 1, hour)).toISOString()},${load}`;
+    });
+    writeFileSync(join(folder, "daily.csv"), ["time,value", ...daily].join("\n"));
+    const options = [
+      "--traces",
+      folder,
+      "--only",
+      "daily",
+      "--daily",
+      "daily",
+      "--resize",
+      "5",
+      "--ramps",
+      "--no-rivals",
+    ];
+    const { stdout } = await record("bench", "node-counts", ...options);
     const first = saved();
-    assert.equal(first.command, "npm run bench -- planner");
+    assert.equal(first.command, `npm run bench -- node-counts ${options.join(" ")}`);
     assert.equal(first.passed, true);
     const cells = first.tables.flatMap(({ rows }) => rows.flat());
-    assert.ok(cells.includes("launch"));
+    assert.ok(cells.includes("daily"));
     for (const cell of cells) assert.ok(stdout.includes(cell), cell);
 
     writeFileSync(file, JSON.stringify({ ...first, tables: [] }));
