@@ -6,8 +6,16 @@
 
 import { spawn } from "node:child_process";
 import { Command } from "commander";
-import { freeCores, warningsAfter, warningsBefore } from "./demo/busy.js";
-import { headLine, loadLine, moveLine, resultRows, type Side } from "./demo/screen.js";
+import {
+  freeCores,
+  headLine,
+  loadLine,
+  moveLine,
+  resultRows,
+  type Side,
+  warningsAfter,
+  warningsBefore,
+} from "./demo/screen.js";
 import { startLaunchCluster } from "./launch/cluster.js";
 import { type Conditions, hotTenant, launchCapacity, launchOf, tenants } from "./launch/conditions.js";
 import { LaunchTrial } from "./launch/trial.js";

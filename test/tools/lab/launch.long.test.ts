@@ -4,7 +4,7 @@ import { startLaunchCluster, tableKey } from "../../../tools/lab/launch/cluster.
 import { type Conditions, launchOf, tableName } from "../../../tools/lab/launch/conditions.js";
 import { hotFragments, hotNodes, Placement } from "../../../tools/lab/launch/placement.js";
 import { createCleanup } from "../../../tools/lab/live/cleanup.js";
-import { keyOf } from "../../../tools/lab/load/keys.js";
+import { keyOf } from "../../../tools/lab/load/dataset.js";
 import { hangMs } from "../../hang.js";
 
 describe("the placement that the check of a launch observes", () => {

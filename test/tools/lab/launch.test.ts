@@ -1,17 +1,16 @@
 import { deepStrictEqual, match, strictEqual } from "node:assert/strict";
-import { warningsAfter, warningsBefore } from "../../../tools/lab/demo/busy.js";
-import { loadLine, resultRows } from "../../../tools/lab/demo/screen.js";
+import { loadLine, resultRows, warningsAfter, warningsBefore } from "../../../tools/lab/demo/screen.js";
 import { burstsOf, launchOf } from "../../../tools/lab/launch/conditions.js";
-import { scoreOf } from "../../../tools/lab/launch/score.js";
-import type { Observed } from "../../../tools/lab/launch/trial.js";
 import {
   announcedRow,
   burstsRow,
   hasPassed,
   measuredRows,
   type Run,
+  scoreOf,
   unannouncedRow,
-} from "../../../tools/lab/launch/verdicts.js";
+} from "../../../tools/lab/launch/score.js";
+import type { Observed } from "../../../tools/lab/launch/trial.js";
 import { Recorder, type SecondStats } from "../../../tools/lab/load/statistics.js";
 
 /** 100 requests in each second. In an `s` three of them are slow, and in an `X` three fail. In an `x` one fails. */

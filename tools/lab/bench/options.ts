@@ -1,7 +1,6 @@
 // Common options and runner for benchmarks. The exit code reflects correctness, never speed.
 
-import { Command, InvalidArgumentError } from "commander";
-import { readDuration } from "../../../src/base/text/duration.js";
+import { Command } from "commander";
 import { integerIn, wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { type NodeLimits, nodeLimitsOf, withNodeLimitOptions } from "../live/node-limits.js";
@@ -36,11 +35,4 @@ export async function runBench(
   const { json, seed, tries } = command.opts<{ json?: true; seed: number; tries: number }>();
   const choice = { isJson: json === true, seed, tries };
   await runTrial((cleanup) => bench({ ...choice, ...nodeLimitsOf(command.opts()) }, cleanup));
-}
-
-/** Commander parser for a positive duration. Returns milliseconds. */
-export function duration(text: string): number {
-  const ms = readDuration(text);
-  if (!(ms > 0)) throw new InvalidArgumentError("Expected a duration such as 30s, 5m or 1h.");
-  return ms;
 }

@@ -14,7 +14,7 @@ import { prepareSystem, type System } from "../comparison/systems.js";
 import { integerIn, wholeNumber } from "../live/arguments.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
-import { reportingSteal } from "../live/steal.js";
+import { reportingSteal } from "../live/machine-speed.js";
 
 interface Options extends Omit<Settings, "warmSeconds" | "settleSeconds" | "idleSeconds" | "valueBytes"> {
   readonly systems: readonly string[];

@@ -5,8 +5,7 @@ import { flipFaults } from "./flips.js";
 import { networkFaults } from "./network.js";
 import { pressureFaults } from "./pressure.js";
 import { processFaults } from "./processes.js";
-import { rollbackFaults } from "./rollbacks.js";
-import { streamFaults } from "./streams.js";
+import { rollbackFaults, streamFaults } from "./rollbacks.js";
 
 export const catalogue: readonly FaultKind[] = [
   ...processFaults,

@@ -11,11 +11,18 @@ import { leaderElected } from "../../../cluster/runtime/leader-changes.js";
 import { connectNats } from "../../../cluster/runtime/nats-client.js";
 import { isLogStream, streams } from "../../../src/base/names/subjects.js";
 import { startMachines } from "../hosts/cluster.js";
-import { runInNamespaces } from "../hosts/inside.js";
 import type { Machine } from "../hosts/machine.js";
-import { setIsolated, setLink, type Topology } from "../hosts/networks.js";
-import { type Application, callKinds, SteadyCalls } from "../hosts/steady-calls.js";
-import { availabilityLine, disturbedMs, eventLine, legend, slowMs } from "../hosts/timeline.js";
+import { runInNamespaces, setIsolated, setLink, type Topology } from "../hosts/networks.js";
+import {
+  type Application,
+  availabilityLine,
+  callKinds,
+  disturbedMs,
+  eventLine,
+  legend,
+  SteadyCalls,
+  slowMs,
+} from "../hosts/steady-calls.js";
 import { type Cleanup, withCleanup } from "../live/cleanup.js";
 import { printChecked, printProgress, printTable, secondsText } from "../live/figures.js";
 import { type Login, openQueryClient } from "../live/query-client.js";

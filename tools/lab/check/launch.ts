@@ -8,8 +8,6 @@ import { provenance } from "../comparison/provenance.js";
 import { type Recorded, recordedSchema } from "../comparison/recorded.js";
 import { loadFolder, startLaunchCluster } from "../launch/cluster.js";
 import { burstsOf, type Conditions, cycleSeconds, launchOf, measuredLaunchOf } from "../launch/conditions.js";
-import { scoreOf } from "../launch/score.js";
-import { LaunchTrial } from "../launch/trial.js";
 import {
   announcedRow,
   burstsRow,
@@ -18,9 +16,11 @@ import {
   launchAtS,
   measuredRows,
   type Run,
+  scoreOf,
   titles,
   unannouncedRow,
-} from "../launch/verdicts.js";
+} from "../launch/score.js";
+import { LaunchTrial } from "../launch/trial.js";
 import { integerIn } from "../live/arguments.js";
 import { type Cleanup, runTrial, withCleanup } from "../live/cleanup.js";
 import { printProgress, printTable } from "../live/figures.js";

@@ -7,6 +7,8 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
 import { defaultStepMs } from "../../../actors/backtest/nodes/model.js";
+import { chart, standalone } from "../../../scripts/plot/chart.js";
+import { policyColours } from "../../../scripts/plot/page.js";
 import { limits } from "../../../src/base/config/limits.js";
 import { reactiveTarget } from "../../../src/prediction/scaling/settings.js";
 import { provenance } from "../comparison/provenance.js";
@@ -14,7 +16,6 @@ import { loadRuns, saveRuns } from "../comparison/saved-runs.js";
 import { heads, rowsOf, type SavedRuns, setupText, verdictsOf } from "../comparison/scaling.js";
 import { totalLoadsOf } from "../comparison/total-loads.js";
 import { type Conditions, minNodes } from "../experiment/conditions.js";
-import { plotOf } from "../experiment/plot.js";
 import { predict } from "../experiment/prediction.js";
 import { type Policy, policies, type Score, scoreOf } from "../experiment/score.js";
 import { measureSetup } from "../experiment/setup.js";
@@ -26,6 +27,28 @@ import { printChecked, printProgress, printTable } from "../live/figures.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
 import type { Recorded } from "../replay/demand.js";
 import { maxSpeed } from "../replay/speed.js";
+
+/** Plots one run of each policy on the same trace, with the load in units of one node's capacity. */
+function plotOf(scores: readonly Score[], workload: Workload, nodeCapacity: number, hours: number): string {
+  const colourOf = ({ policy }: Score): string => policyColours[policy] ?? "#444444";
+  const load = workload.steps.slice(workload.warmSeconds).map(({ rate }) => rate / nodeCapacity);
+  const svg = chart({
+    title: `${workload.name}; ticks are violations`,
+    unit: "nodes",
+    lines: [
+      { name: "load", colour: "#222222", values: load },
+      ...scores.map((score) => ({ name: score.policy, colour: colourOf(score), values: score.nodes })),
+    ],
+    marks: scores.map((score) => ({
+      name: "",
+      colour: colourOf(score),
+      at: score.violations.map((second) => (second + 0.5) / score.nodes.length),
+    })),
+    from: "0 h",
+    to: `${hours} h`,
+  });
+  return standalone(svg);
+}
 
 interface Options extends Conditions {
   readonly trace: readonly string[];

@@ -1,11 +1,14 @@
 // Runs one round of the comparison on a fresh instance of a system. Peak writes come last, so that the background work
 // they leave behind does not count towards another phase.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Cleanup } from "../live/cleanup.js";
+import { printProgress } from "../live/figures.js";
+import { cpuMsBetween } from "../live/processes.js";
 import type { Step } from "../load/generator.js";
-import type { Peer } from "../load/peers/peer.js";
-import { measurePhase } from "../load/phase.js";
+import type { Peer, RunningPeer } from "../load/peers/peer.js";
 import { Clients } from "../load/processes.js";
+import { type Summary, summarize } from "../load/statistics.js";
 import { gets, mixed, puts, type Workload } from "../load/workloads.js";
 import type { Phase, Round, Settings } from "./results.js";
 
@@ -58,4 +61,28 @@ export async function measureRound(cleanup: Cleanup, peer: Peer, settings: Setti
       );
   }
   return round;
+}
+
+/**
+ * Measures one phase of a benchmark: what the clients observe, and the CPU that they and the servers use. The step is
+ * preceded by `warmSeconds` of the same load, of which only the failures count.
+ */
+async function measurePhase(
+  servers: RunningPeer,
+  clients: Clients,
+  workload: Workload,
+  step: Step,
+  warmSeconds: number,
+): Promise<Summary & { readonly serverCores: number; readonly clientCores: number }> {
+  const coresOf = async (side: Pick<RunningPeer, "family">): Promise<number> => {
+    await sleep(1000 * warmSeconds);
+    const [before, startMs] = [await side.family(), performance.now()];
+    await sleep(1000 * step.seconds);
+    return cpuMsBetween(before, await side.family()) / (performance.now() - startMs);
+  };
+  const running = clients.run(workload, { ...step, seconds: warmSeconds + step.seconds });
+  const [seconds, serverCores, clientCores] = await Promise.all([running, coresOf(servers), coresOf(clients)]);
+  const { failed, firstError } = summarize(seconds);
+  if (failed > 0) printProgress(`  ${failed} requests failed; first error: ${firstError ?? "the client fell behind"}`);
+  return { ...summarize(seconds.slice(warmSeconds)), failed, serverCores, clientCores };
 }

@@ -1,12 +1,15 @@
-// Formats the demo's output as plain lines, suitable for terminals, pipes and files.
+// Formats the demo's output as plain lines, suitable for terminals, pipes and files. It includes warnings if the
+// machine is too busy for the latencies to mean anything.
 
+import { availableParallelism, cpus } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
 import { count } from "../comparison/markdown.js";
 import { type Conditions, hotTenant } from "../launch/conditions.js";
 import type { Transfer } from "../launch/placement.js";
-import { failedIn, scoreOf } from "../launch/score.js";
+import { failedIn, launchAtS, scoreOf } from "../launch/score.js";
 import type { Observed } from "../launch/trial.js";
-import { launchAtS } from "../launch/verdicts.js";
 import { mergeRuns } from "../load/statistics.js";
+import type { MeterWindow } from "../replay/meter.js";
 
 /** One of the clusters that are shown side by side. */
 export interface Side {
@@ -66,4 +69,30 @@ export function resultRows(sides: readonly Side[]): string[][] {
 
 function lineOf(time: string, asked: string, cells: readonly string[]): string {
   return `${time.padStart(9)} ${asked.padStart(7)}  ${cells.map((cell) => cell.padEnd(columnWidth)).join("")}`.trimEnd();
+}
+
+const minFreeCores = 1.5;
+const maxLateShare = 0.1;
+const sampleMs = 500;
+const advice = "Queries may be delayed or rejected under any policy; try again on an idle machine.";
+
+export async function freeCores(): Promise<number> {
+  const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0);
+  const [before, startMs] = [idleMs(), performance.now()];
+  await sleep(sampleMs);
+  return Math.min(availableParallelism(), (idleMs() - before) / (performance.now() - startMs));
+}
+
+export function warningsBefore(cores: number): string[] {
+  return cores >= minFreeCores
+    ? []
+    : [`Warning: this machine is too busy, with ${cores.toFixed(1)} idle cores. ${advice}`];
+}
+
+export function warningsAfter(windows: readonly Pick<MeterWindow, "isLate">[]): string[] {
+  const late = windows.filter(({ isLate }) => isLate).length;
+  if (late <= maxLateShare * windows.length) return [];
+  return [
+    `Warning: this machine was too busy to send the load on time in ${late} of ${windows.length} seconds. ${advice}`,
+  ];
 }

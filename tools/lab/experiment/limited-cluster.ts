@@ -9,7 +9,7 @@ import type { Client } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { limits } from "../../../src/base/config/limits.js";
 import { type Cleanup, withCleanup } from "../live/cleanup.js";
-import { filesUnder } from "../live/disk-usage.js";
+import { evictFromPageCache } from "../live/disk-usage.js";
 import { printProgress } from "../live/figures.js";
 import { Heartbeats } from "../live/heartbeats.js";
 import type { NodeLimits } from "../live/node-limits.js";
@@ -18,7 +18,6 @@ import { Clients } from "../load/processes.js";
 import type { Workload } from "../load/workloads.js";
 import { policyAt } from "../replay/options.js";
 import { sampleMsAt, scalingHorizonAt } from "../replay/speed.js";
-import { run } from "../upgrade/release.js";
 import { type Conditions, fragments, minNodes } from "./conditions.js";
 
 export const tableName = "orders";
@@ -48,9 +47,7 @@ export class LimitedCluster {
       await withCleanup(cleanup, async (own) => (await LimitedCluster.open(own, data, conditions, {}, 10)).build());
       await writeFile(`${data}.complete`, "");
     }
-    // Pages that other processes have cached would not count towards a node's limit.
-    for (const { path, bytes } of await filesUnder(data))
-      if (bytes > 0) await run("dd", [`of=${path}`, "oflag=nocache", "conv=notrunc,fdatasync", "count=0"]);
+    await evictFromPageCache(data);
     return LimitedCluster.open(cleanup, data, conditions, { nodeMemory, nodeReads }, speed);
   }
 

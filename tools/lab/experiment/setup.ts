@@ -1,13 +1,13 @@
 // The trial before the runs of the scaling experiment. It finds the capacity, the cheapest fixed cluster that holds the
 // peak, and the duration of a resize, which determines the speed.
 
-import { findCapacity } from "../capacity/ramp.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 import { type Summary, sum, summarize, summaryText } from "../load/statistics.js";
 import { maxSpeed, speedUpTo } from "../replay/speed.js";
 import { type Conditions, maxResizeMs, minNodes, type Setup } from "./conditions.js";
 import { LimitedCluster } from "./limited-cluster.js";
+import { findCapacity } from "./ramp.js";
 
 /** The timed resizes remove and add this many nodes, at this utilization of the smaller cluster. */
 const timedResize = { nodes: 2, utilization: 0.6 };

@@ -1,21 +1,22 @@
 // Runs one policy of the scaling experiment. Every run starts with the cheapest fixed cluster.
 
+import { FaultError, type MoveInfo, type Table } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { streams } from "../../../src/base/names/subjects.js";
 import { dayMs } from "../../../src/base/text/time-zone.js";
+import { capacityUncertainty } from "../../../src/control/plan/capacities.js";
 import { groupOf } from "../../../src/prediction/load/group.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
-import { withSpeed } from "../live/machine-speed.js";
+import { forEachOf } from "../live/loops.js";
+import { reportingSteal, withSpeed } from "../live/machine-speed.js";
 import { withStreams } from "../live/nats-admin.js";
-import { reportingSteal } from "../live/steal.js";
+import { sum } from "../load/statistics.js";
 import { playTrace } from "../replay/harness.js";
 import { sampleMsAt } from "../replay/speed.js";
 import { type Conditions, minNodes, type Setup } from "./conditions.js";
 import { LimitedCluster, tableName } from "./limited-cluster.js";
-import { MarkerRows } from "./marker-rows.js";
-import { ResizeLog } from "./resizes.js";
-import type { Observed, Policy } from "./score.js";
+import type { Calibration, Observed, Policy } from "./score.js";
 import type { Workload } from "./workload.js";
 
 const markersPerSecond = 2;
@@ -91,4 +92,95 @@ async function replaceLeader({ cluster, client }: LimitedCluster): Promise<void>
   if (before === undefined || !(await cluster.signal(before.leader, "SIGKILL"))) throw new Error("there is no leader");
   const isReplaced = async (): Promise<boolean> => ((await leadership())?.term ?? 0) > before.term;
   if (!(await until(isReplaced, electionTimeoutMs, 200))) throw new Error("no new leader was elected");
+}
+
+const readers = 8;
+const deadlineMs = 30_000;
+
+/** Rows that are written once during a run, and show afterwards whether a write was lost. */
+class MarkerRows {
+  private readonly acknowledged: string[] = [];
+
+  constructor(private readonly table: Table) {}
+
+  /** A write that fails is not expected later. */
+  async add(): Promise<void> {
+    const key = crypto.randomUUID();
+    try {
+      await this.table.put(key, { marker: key });
+      this.acknowledged.push(key);
+    } catch (error) {
+      if (!(error instanceof FaultError)) throw error;
+    }
+  }
+
+  /** The number of acknowledged rows that are missing or changed. */
+  async countLost(): Promise<number> {
+    if (this.acknowledged.length === 0) throw new Error("no write was acknowledged during the run");
+    let lost = 0;
+    await forEachOf(this.acknowledged.length, readers, async (at) => {
+      const key = this.acknowledged[at] ?? "";
+      if ((await this.table.get(key, { deadlineMs }))?.doc.marker !== key) lost++;
+    });
+    return lost;
+  }
+}
+
+/** Records the node processes, their capacity estimates and the moves of a running cluster. */
+class ResizeLog {
+  /** Node processes in each second. */
+  readonly nodes: number[] = [];
+  private readonly copies = new Map<number, MoveInfo>();
+  private readonly starts: { readonly node: string; readonly atMs: number }[] = [];
+  private readonly estimates: { readonly qps: number; readonly uncertainty: number }[] = [];
+  private running: readonly string[] | undefined;
+
+  constructor(private readonly limited: LimitedCluster) {}
+
+  /** Returns false if the current second has been recorded already. */
+  async poll(beganAtMs: number): Promise<boolean> {
+    const { client, heartbeats } = this.limited;
+    const isDue = (): boolean => this.nodes.length <= (Date.now() - beganAtMs) / 1000;
+    if (!isDue()) return false;
+    const running = await this.limited.running();
+    for (const node of running)
+      if (this.running?.includes(node) === false) this.starts.push({ node, atMs: Date.now() });
+    if (running.length !== this.running?.length) {
+      const [plan] = await client.cluster.plan().catch(() => []);
+      printProgress(`  ${this.nodes.length} s: ${running.length} nodes; ${plan?.scaling?.why ?? ""}`);
+    }
+    this.running = running;
+    while (isDue()) this.nodes.push(running.length);
+    const reports = running.flatMap((node) => heartbeats.reports.get(node) ?? []);
+    const qps = meanOf(reports.map(({ capacityQps }) => capacityQps));
+    if (qps !== undefined) this.estimates.push({ qps, uncertainty: capacityUncertainty(reports) });
+    // A poll that fails under overload is made up for by the next, because finished moves remain listed.
+    for (const move of await client.cluster.moves(true).catch(() => []))
+      if (move.strategy !== "leader-only") this.copies.set(move.move, move);
+    return true;
+  }
+
+  copiesSince(sinceMs: number): number {
+    return [...this.copies.values()].filter(({ startedMs }) => startedMs >= sinceMs).length;
+  }
+
+  calibration(): Calibration {
+    const moves = [...this.copies.values()].flatMap(({ cause, endedMs, ...move }) =>
+      (cause === "join" || cause === "drain") && endedMs !== undefined ? { ...move, endedMs } : [],
+    );
+    const waits = this.starts.flatMap(({ node, atMs }) => {
+      const first = moves.find(({ to, startedMs }) => to === node && startedMs > atMs);
+      return first === undefined ? [] : first.startedMs - atMs;
+    });
+    return {
+      estimatedQps: meanOf(this.estimates.map(({ qps }) => qps)) ?? 0,
+      uncertainty: meanOf(this.estimates.map(({ uncertainty }) => uncertainty)) ?? 1,
+      startMs: meanOf(waits),
+      copyMs: meanOf(moves.map(({ startedMs, endedMs }) => endedMs - startedMs)),
+    };
+  }
+}
+
+function meanOf(values: readonly number[]): number | undefined {
+  return values.length === 0 ? undefined : sum(values) / values.length;
 }

@@ -3,7 +3,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import type { Cleanup } from "../live/cleanup.js";
-import { filesUnder } from "../live/disk-usage.js";
+import { evictFromPageCache } from "../live/disk-usage.js";
 import type { Finding } from "../live/findings.js";
 import type { NodeLimiter, NodeLimits } from "../live/node-limits.js";
 import type { PeerAddress } from "../load/peers/peer.js";
@@ -57,9 +57,8 @@ export interface Subject {
 
 const run = promisify(execFile);
 
-/** Also evicts the files from the page cache, because pages that others have cached do not count towards a limit. */
+/** Also evicts the files from the page cache. */
 export async function transfer(how: "copy" | "move", from: string, to: string): Promise<void> {
   await (how === "copy" ? run("cp", ["-aT", "--reflink=auto", from, to]) : run("mv", ["-T", from, to]));
-  for (const { path, bytes } of await filesUnder(to))
-    if (bytes > 0) await run("dd", [`of=${path}`, "oflag=nocache", "conv=notrunc,fdatasync", "count=0"]);
+  await evictFromPageCache(to);
 }

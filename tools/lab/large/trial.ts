@@ -7,11 +7,10 @@ import { type Finding, requirement, target } from "../live/findings.js";
 import { observing } from "../live/loops.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
 import { readBackText } from "../load/generator.js";
-import type { Distribution } from "../load/keys.js";
 import { orderTotalOf } from "../load/orders.js";
 import { Clients } from "../load/processes.js";
 import { errorsText, type Summary, sum, summarize, summaryText } from "../load/statistics.js";
-import { gets, mixed } from "../load/workloads.js";
+import { type Distribution, gets, mixed } from "../load/workloads.js";
 import { type LargeOptions, type Subject, tables } from "./subject.js";
 
 const deadlineMs = 5000;

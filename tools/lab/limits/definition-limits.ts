@@ -5,9 +5,9 @@ import { limits } from "../../../src/base/config/limits.js";
 import { subjects } from "../../../src/base/names/subjects.js";
 import { expectReadable } from "./audit.js";
 import type { Attempt, Boundary, Group, Probe } from "./boundary.js";
+import { keyText } from "./documents.js";
 import { allEnded, chunksOf, times } from "./sequences.js";
 import { deadline, type Testbed } from "./testbed.js";
-import { keyText } from "./text.js";
 import { dropTable, TrackedTable } from "./tracked-table.js";
 import { ignoring } from "./verdicts.js";
 

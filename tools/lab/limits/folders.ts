@@ -4,8 +4,7 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { replace } from "../chaos/files.js";
-import type { Fault, FaultContext } from "./fault.js";
-import { Observers } from "./observers.js";
+import { type Fault, type FaultContext, Observers } from "./observers.js";
 import { firstFragment, moveFirst } from "./placement.js";
 import { nodeCount, type Testbed } from "./testbed.js";
 import { TrackedTable } from "./tracked-table.js";

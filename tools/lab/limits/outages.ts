@@ -9,11 +9,10 @@ import type { Feature } from "../workload/features.js";
 import { liveEnvironment } from "../workload/live.js";
 import { pick } from "../workload/scenario.js";
 import { CombinedWorkload } from "../workload/workload.js";
-import type { Fault, FaultContext } from "./fault.js";
-import { Observers } from "./observers.js";
+import { type Fault, type FaultContext, Observers } from "./observers.js";
 import { firstFragment, mergeFirst, splitLast } from "./placement.js";
-import { programsOf } from "./programs.js";
 import { allEnded } from "./sequences.js";
+import { programsOf } from "./testbed.js";
 import { TrackedTable } from "./tracked-table.js";
 
 /** Longer than the longest deadline, and thus than every lease, ping and retry. */

@@ -1,8 +1,8 @@
 // Decides the rounds of a run from its seed. Every workload and fault occurs once before any is repeated.
 
 import { seededRandom } from "../../../src/base/kernel/random.js";
-import type { Fault } from "./fault.js";
 import { folderFaults } from "./folders.js";
+import type { Fault } from "./observers.js";
 import { outages } from "./outages.js";
 import { shuffled } from "./sequences.js";
 import { exclusiveWorkloads, workloads } from "./workloads.js";

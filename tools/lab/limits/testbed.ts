@@ -5,17 +5,18 @@ import { execFile } from "node:child_process";
 import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
 import type { Call } from "../../../cluster/client/call.js";
 import { createClient } from "../../../cluster/client/client.js";
-import { type Client, FaultError, type UserLogin } from "../../../cluster/client/index.js";
+import { type Client, type connect, FaultError, type UserLogin } from "../../../cluster/client/index.js";
 import type { Random } from "../../../src/base/kernel/random.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { openQueryClient, type QueryClient } from "../live/query-client.js";
 import { untilFullyReplicated } from "../live/replication.js";
 import { TrialCluster } from "../live/trial-cluster.js";
 import { scriptOf } from "../upgrade/release.js";
+import type { Programs } from "../workload/live.js";
 import { plainCall } from "../workload/plain-call.js";
-import { programsOf } from "./programs.js";
 import { errorText, type Verdicts } from "./verdicts.js";
 
 export const nodeCount = 3;
@@ -172,4 +173,13 @@ async function openClient(cleanup: Cleanup, build: string, url: string): Promise
   const client = await (await programsOf(build)).connect(url);
   cleanup.later(client.close);
   return client;
+}
+
+/** Loads the client library of a build, which may be another release. */
+export async function programsOf(build: string): Promise<Programs> {
+  const url = pathToFileURL(join(build, "dist", "cluster", "client", "index.js"));
+  const library: { readonly connect: typeof connect; readonly FaultError: typeof FaultError } = await import(url.href);
+  // The checkers recognize faults with `instanceof`.
+  if (library.FaultError !== FaultError) Object.setPrototypeOf(library.FaultError.prototype, FaultError.prototype);
+  return { connect: library.connect, cli: scriptOf(build, "foreshard") };
 }

@@ -1,10 +1,9 @@
 // Stores text from all of Unicode in keys, field names and values, and rewrites it in each way that decodes a document.
 
 import { pick } from "../workload/scenario.js";
-import { canonical, type Doc } from "./documents.js";
+import { canonical, type Doc, specialCharacters, unicodeText } from "./documents.js";
 import { allEnded } from "./sequences.js";
 import { type Context, deadline } from "./testbed.js";
-import { specialCharacters, unicodeText } from "./text.js";
 import { TrackedTable } from "./tracked-table.js";
 import { expectEqual, expectRows, type StoredRow } from "./verdicts.js";
 

@@ -3,12 +3,10 @@
 
 import { limits } from "../../../src/base/config/limits.js";
 import { pick } from "../workload/scenario.js";
-import { extendBackupChain } from "./backup-chain.js";
 import { type Group, probeBoundary } from "./boundary.js";
 import { boundariesOf } from "./catalogue.js";
-import { growUniqueValues, indexUnusualFields, queryUnderQuota, splitAtLongKeys } from "./growth.js";
-import { changeHotRows } from "./hot-rows.js";
-import { exhaustLogMoves } from "./log-moves.js";
+import { exhaustLogMoves, extendBackupChain } from "./counters.js";
+import { changeHotRows, growUniqueValues, indexUnusualFields, queryUnderQuota, splitAtLongKeys } from "./growth.js";
 import { fillForQueries } from "./query-limits.js";
 import type { Context } from "./testbed.js";
 import { type Layout, TrackedTable } from "./tracked-table.js";

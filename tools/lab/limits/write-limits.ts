@@ -5,10 +5,9 @@ import { pack } from "../../../src/base/kernel/msgpack.js";
 import type { Random } from "../../../src/base/kernel/random.js";
 import { subjects } from "../../../src/base/names/subjects.js";
 import type { Attempt, Boundary, Probe } from "./boundary.js";
-import { type Contents, contentsOfSize, type Doc, noContents } from "./documents.js";
+import { type Contents, contentsOfSize, type Doc, keyText, noContents, unicodeText } from "./documents.js";
 import { nested, times } from "./sequences.js";
 import { deadline } from "./testbed.js";
-import { keyText, unicodeText } from "./text.js";
 import type { Send } from "./tracked-table.js";
 import { expectEqual, type StoredRow } from "./verdicts.js";
 

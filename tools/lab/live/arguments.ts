@@ -1,6 +1,7 @@
 // Commander parsers for the numbers that the lab's commands accept.
 
 import { InvalidArgumentError } from "commander";
+import { readDuration } from "../../../src/base/text/duration.js";
 
 type Parser = (text: string) => number;
 
@@ -26,4 +27,11 @@ export const wholeNumber = parser("a positive integer", (value) => Number.isInte
 
 export function positiveNumbers(text: string): number[] {
   return text.split(",").map(positiveNumber);
+}
+
+/** Commander parser for a positive duration. Returns milliseconds. */
+export function duration(text: string): number {
+  const ms = readDuration(text);
+  if (!(ms > 0)) throw new InvalidArgumentError("Expected a duration such as 30s, 5m or 1h.");
+  return ms;
 }

@@ -1,7 +1,9 @@
-// Measures the disk space of folders that are in use. Files may disappear meanwhile, and may be sparse.
+// Measures and evicts the files of folders that are in use. Files may disappear meanwhile, and may be sparse.
 
+import { execFile } from "node:child_process";
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { promisify } from "node:util";
 
 export interface FileUsage {
   readonly path: string;
@@ -18,4 +20,11 @@ export async function filesUnder(path: string): Promise<readonly FileUsage[]> {
 
 export async function allocatedBytes(path: string): Promise<number> {
   return (await filesUnder(path)).reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+/** Pages that other processes have cached would not count towards a node's memory limit. */
+export async function evictFromPageCache(folder: string): Promise<void> {
+  for (const { path, bytes } of await filesUnder(folder))
+    if (bytes > 0)
+      await promisify(execFile)("dd", [`of=${path}`, "oflag=nocache", "conv=notrunc,fdatasync", "count=0"]);
 }

@@ -1,6 +1,5 @@
 // The keys and documents of a generated table.
 
-import { keyOf } from "./keys.js";
 import { orderKeyOf, orderOf, orderTotalOf } from "./orders.js";
 
 export type Doc = Readonly<Record<string, unknown>>;
@@ -39,4 +38,9 @@ export function datasetOf({ rows, documents, keyPrefix = "" }: DatasetOptions): 
     docOf: (_, revision = 0) => (revision === 0 ? initial : { ...initial, revision }),
     matches: (_, { value }) => typeof value === "string" && value.length === documents,
   };
+}
+
+/** Fixed-length keys that sort by index. */
+export function keyOf(index: number): string {
+  return `user${String(index).padStart(10, "0")}`;
 }

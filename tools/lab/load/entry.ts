@@ -17,7 +17,7 @@ async function open(address: PeerAddress, deadlineMs: number | undefined): Promi
     case "router":
       return (await import("./peers/router.js")).routerCaller(address, deadlineMs);
     case "postgres":
-      return (await import("./peers/postgres-client.js")).postgresCaller(address);
+      return (await import("./peers/postgres-standbys.js")).postgresCaller(address);
     case "mongodb":
       return (await import("./peers/mongodb.js")).mongoCaller(address);
     case "etcd":

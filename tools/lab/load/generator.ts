@@ -2,15 +2,23 @@
 // - In an open loop, latency counts from the intended send time.
 // - It shares the machine with the system, so it does little per request.
 
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Worker } from "node:worker_threads";
 import { type Random, seededRandom } from "../../../src/base/kernel/random.js";
 import { closedLoop, evenlySpaced, forEachOf, openLoop } from "../live/loops.js";
 import { type Dataset, type DatasetOptions, type Doc, datasetOf } from "./dataset.js";
-import { type KeyDraw, keyDraw } from "./keys.js";
-import { pacedLoop } from "./paced-loop.js";
 import { type Caller, RequestFailure } from "./peers/peer.js";
 import { type Answer, isTransient, notSent, Recorder, type SecondStats } from "./statistics.js";
-import { type Operation, operationDraw, probedKeys, rangeRows, type Workload } from "./workloads.js";
+import {
+  type KeyDraw,
+  keyDraw,
+  type Operation,
+  operationDraw,
+  probedKeys,
+  rangeRows,
+  type Workload,
+} from "./workloads.js";
 
 export interface GeneratorOptions extends DatasetOptions {
   /** Slower replies count as failed. */
@@ -245,4 +253,23 @@ function supported<T>(reply: Promise<T> | undefined): Promise<T> {
 
 function expectRows(areFound: boolean): void {
   if (!areFound) throw new RequestFailure("MISSING_ROW", "a row is missing or has the wrong contents");
+}
+
+/**
+ * An open loop with evenly spaced requests. Node's timers would add up to 1 ms to every latency, which is more than a
+ * fast store takes to reply, so a thread provides the ticks.
+ */
+async function pacedLoop(
+  perSecond: number,
+  shouldContinue: () => boolean,
+  send: (dueMs: number, nowMs: number) => void,
+): Promise<void> {
+  const ticker = new Worker(new URL("./ticker.js", import.meta.url), { workerData: 1000 / perSecond });
+  ticker.on("message", (tickMs: number) => {
+    if (!shouldContinue()) return void ticker.removeAllListeners("message").terminate();
+    const lateMs = Number(process.hrtime.bigint()) / 1e6 - tickMs;
+    const nowMs = performance.now();
+    send(nowMs - lateMs, nowMs);
+  });
+  await once(ticker, "exit");
 }

@@ -18,9 +18,7 @@ import { connectLibrary } from "../load/peers/library.js";
 import type { ForeshardAddress } from "../load/peers/peer.js";
 import { routerCaller } from "../load/peers/router.js";
 import { Recorder } from "../load/statistics.js";
-import { arrivalsOf } from "./arrivals.js";
-import type { Demand } from "./demand.js";
-import { userOf } from "./demand.js";
+import { arrivalsOf, type Demand, userOf } from "./demand.js";
 import { playTrace } from "./harness.js";
 import { Meter, windowMs } from "./meter.js";
 

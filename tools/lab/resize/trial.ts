@@ -1,20 +1,21 @@
 // Resizes a loaded cluster through its autoscaler, so that released nodes stop and later return with their folders.
 
-import type { Client } from "../../../cluster/client/index.js";
+import type { Client, Table } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
 import { type LargeOptions, type Restore, tables } from "../large/subject.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { mebibytes, printProgress, secondsText } from "../live/figures.js";
 import { type Finding, requirement } from "../live/findings.js";
 import { Heartbeats } from "../live/heartbeats.js";
-import { observing } from "../live/loops.js";
+import { forEachOf, observing } from "../live/loops.js";
 import { type NodeLimiter, nodeLimitsOf } from "../live/node-limits.js";
 import { TrialCluster } from "../live/trial-cluster.js";
 import { readBackText } from "../load/generator.js";
+import { orderKeyOf, orderOf } from "../load/orders.js";
 import { Clients } from "../load/processes.js";
 import { errorsText, type SecondStats, sum, summarize, summaryText } from "../load/statistics.js";
 import { mixed } from "../load/workloads.js";
-import { Changes } from "./changes.js";
 
 export const nodeCounts = { small: 3, large: 6 } as const;
 
@@ -174,5 +175,57 @@ export class ResizeTrial {
     if (await observing(ended, (seconds) => printProgress(`  ${seconds.toFixed(0)} s: ${state}`), progressMs))
       return endMs - startMs;
     throw new Error(`not at ${count} nodes within ${this.options.timeout} s: ${state}`);
+  }
+}
+
+const deletedShare = 0.25;
+const callers = 64;
+const rowsPerRead = 100;
+const deadlineMs = 60_000;
+
+/**
+ * Updates and deletes uniformly chosen rows of the large table, and checks later that exactly those changes are there.
+ */
+class Changes {
+  /** The revision of each changed row; undefined if it is deleted. */
+  private readonly expected = new Map<number, number | undefined>();
+  private readonly random = seededRandom(1);
+  private revision = 0;
+
+  /** Only the rows from `first` up to `end` change. */
+  constructor(
+    private readonly table: Table,
+    private readonly first: number,
+    private readonly end: number,
+  ) {}
+
+  /** Throws if a request fails. */
+  async apply(count: number): Promise<void> {
+    const { table, random, first, end } = this;
+    const chosen = new Set<number>();
+    while (chosen.size < count) chosen.add(first + random.below(end - first));
+    const [rows, revision] = [[...chosen], ++this.revision];
+    await forEachOf(count, callers, (at) => {
+      const row = rows[at] ?? first;
+      const isDeleted = random.next() < deletedShare;
+      this.expected.set(row, isDeleted ? undefined : revision);
+      if (isDeleted) return table.delete(orderKeyOf(row), { deadlineMs });
+      const doc = { ...orderOf(row, revision), customerId: `c-${revision}-${row}` };
+      return table.put(orderKeyOf(row), doc, { deadlineMs });
+    });
+  }
+
+  async check(): Promise<{ readonly rows: number; readonly wrong: number }> {
+    const all = [...this.expected];
+    let wrong = 0;
+    for (let at = 0; at < all.length; at += rowsPerRead) {
+      const part = all.slice(at, at + rowsPerRead);
+      const found = await this.table.getMany(
+        part.map(([row]) => orderKeyOf(row)),
+        { deadlineMs },
+      );
+      wrong += part.filter(([, revision], index) => found[index]?.doc.revision !== revision).length;
+    }
+    return { rows: all.length, wrong };
   }
 }

@@ -1,15 +1,21 @@
 // Measures the throughput, traffic and placement of one cluster size on a fresh cluster.
 
+import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import * as z from "zod";
+import type { Client } from "../../../cluster/client/index.js";
+import { loopback } from "../../../cluster/nats-server/config.js";
 import { until } from "../../../cluster/nats-server/until.js";
-import { Testbed } from "../capacity/testbed.js";
+import { Testbed, tableName } from "../capacity/testbed.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
-import { reportingSteal } from "../live/steal.js";
-import { type SecondStats, summarize } from "../load/statistics.js";
+import { reportingSteal } from "../live/machine-speed.js";
+import { deliveredBytes, specOf } from "../live/nats-admin.js";
+import { namedProcessesOf } from "../live/processes.js";
+import type { TrialCluster } from "../live/trial-cluster.js";
+import type { Clients } from "../load/processes.js";
+import { type SecondStats, sum, summarize } from "../load/statistics.js";
 import { mixes, type Workload } from "../load/workloads.js";
-import { type Counters, readCounters } from "./counters.js";
-import { type Layout, readLayout, settle } from "./layout.js";
 
 export interface ScalingOptions {
   readonly grown?: true;
@@ -117,4 +123,86 @@ async function countersAtRest(read: () => Promise<Counters>, start: Counters): P
   };
   if (!(await until(isQuiet, 20_000, 0))) printProgress("  the nodes were still receiving data 20 s after the load");
   return last;
+}
+
+/** Cumulative counters of the machine, the nodes and NATS. Linux only (/proc). */
+export interface Counters {
+  readonly atMs: number;
+  /** CPU time of the whole machine that nothing used. */
+  readonly idleMs: number;
+  readonly nodesCpuMs: number;
+  readonly natsCpuMs: number;
+  readonly clientCpuMs: number;
+  /** Requests of the current run. */
+  readonly succeeded: number;
+  /** Payload bytes that NATS has delivered to the nodes. */
+  readonly receivedBytes: number;
+  /** Messages that NATS has received and delivered. */
+  readonly messages: number;
+}
+
+const tickMs = 10;
+const serverCounters = z.object({ in_msgs: z.number(), out_msgs: z.number() });
+
+/** Requires one NATS server, and a process for each node. */
+async function readCounters(cluster: TrialCluster, load: Clients): Promise<Counters> {
+  const { monitorPort } = await specOf(cluster, "nats-0");
+  const server = serverCounters.parse(await (await fetch(`http://${loopback}:${monitorPort}/varz`)).json());
+  const family = await cluster.family();
+  const named = namedProcessesOf(family);
+  const pidsOf = (pattern: RegExp): number[] => named.filter(({ name }) => pattern.test(name)).map(({ pid }) => pid);
+  const cpuMsOf = (pids: readonly number[]): number => sum(family.map((p) => (pids.includes(p.pid) ? p.cpuMs : 0)));
+  const nodes = pidsOf(/^n\d+$/);
+  const [idle = 0, ioWait = 0] = readFileSync("/proc/stat", "utf8").split(/\s+/, 6).slice(4).map(Number);
+  return {
+    atMs: performance.now(),
+    idleMs: (idle + ioWait) * tickMs,
+    nodesCpuMs: cpuMsOf(nodes),
+    natsCpuMs: cpuMsOf(pidsOf(/^nats-/)),
+    clientCpuMs: sum((await load.family()).map(({ cpuMs }) => cpuMs)),
+    succeeded: await load.succeeded(),
+    receivedBytes: await deliveredBytes(cluster, /^n\d+$/),
+    messages: server.in_msgs + server.out_msgs,
+  };
+}
+
+export interface Layout {
+  /** Counts per node. */
+  readonly replicas: readonly number[];
+  readonly primaries: readonly number[];
+  /** Distinct sets of nodes that hold a fragment. */
+  readonly sets: number;
+  /** For each node, the number of sets in which it is a primary. */
+  readonly setsLed: readonly number[];
+}
+
+/** Longer than the leader waits before it fills a node that has just started. */
+const quietMs = 4000;
+const settleLimitMs = 120_000;
+
+/** Returns the time until the last change of placement. */
+async function settle(client: Client): Promise<number> {
+  const startMs = performance.now();
+  let last = { placement: "", atMs: startMs };
+  const isQuiet = async (): Promise<boolean> => {
+    const [fragments, moves] = await Promise.all([client.cluster.fragments(tableName), client.cluster.moves()]);
+    const placement = JSON.stringify(fragments);
+    if (moves.length > 0 || placement !== last.placement) last = { placement, atMs: performance.now() };
+    return performance.now() - last.atMs >= quietMs;
+  };
+  if (!(await until(isQuiet, settleLimitMs, 250)))
+    throw new Error(`fragments were still moving after ${settleLimitMs / 1000} s`);
+  return last.atMs - startMs;
+}
+
+async function readLayout(client: Client): Promise<Layout> {
+  const [{ nodes }, fragments] = await Promise.all([client.cluster.nodes(), client.cluster.fragments(tableName)]);
+  const setsOf = (some: typeof fragments): number =>
+    new Set(some.map(({ replicas }) => String(replicas.map(({ node }) => node).sort()))).size;
+  return {
+    replicas: nodes.map(({ replicas }) => replicas),
+    primaries: nodes.map(({ primaries }) => primaries),
+    sets: setsOf(fragments),
+    setsLed: nodes.map(({ id }) => setsOf(fragments.filter(({ primary }) => primary === id))),
+  };
 }

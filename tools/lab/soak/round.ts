@@ -6,9 +6,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { serialize } from "node:v8";
+import * as z from "zod";
+import { until } from "../../../cluster/nats-server/until.js";
 import { seededRandom } from "../../../src/base/kernel/random.js";
 import type { Cleanup } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
+import { type NodesAnswer, readNodes } from "../live/locations.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
 import { summarize, unexpectedErrors } from "../load/statistics.js";
 import { mixed } from "../load/workloads.js";
@@ -17,9 +20,8 @@ import { allFeatures } from "../workload/features.js";
 import { liveEnvironment } from "../workload/live.js";
 import { type CheckResult, passed } from "../workload/verdict.js";
 import { CombinedWorkload } from "../workload/workload.js";
-import { type Fault, injectFaults } from "./faults.js";
+import { type Fault, injectFaults, stuckMs } from "./faults.js";
 import { reset } from "./reset.js";
-import { awaitScaleIn, scaleOut, startScaleIn } from "./scaling.js";
 import { permanentNodes, steady, type Testbed } from "./testbed.js";
 
 export interface RoundResult {
@@ -88,4 +90,37 @@ async function disturb(testbed: Testbed, seed: number, loadMs: number): Promise<
     scale(),
   ]);
   return faults;
+}
+
+type Nodes = NodesAnswer["nodes"];
+
+/**
+ * Makes the autoscaler start a node, and later drain and stop it, by changing the bounds of its policy. Resolves once
+ * an additional node holds replicas.
+ */
+async function scaleOut(testbed: Testbed): Promise<void> {
+  await setNodeCount(testbed, permanentNodes.length + 1);
+  await awaitNodes(testbed, "no node was added", (added) => added.some(({ replicas }) => replicas > 0));
+}
+
+function startScaleIn(testbed: Testbed): Promise<void> {
+  return setNodeCount(testbed, permanentNodes.length);
+}
+
+function awaitScaleIn(testbed: Testbed): Promise<void> {
+  return awaitNodes(testbed, "an added node was not removed", (added) => added.length === 0);
+}
+
+async function setNodeCount({ queryClient }: Testbed, count: number): Promise<void> {
+  const scaling = { minNodes: count, maxNodes: count, keep: permanentNodes.join() };
+  await queryClient.cluster("setPolicy", { policy: { scaling } }, z.unknown(), stuckMs);
+}
+
+async function awaitNodes({ queryClient }: Testbed, failure: string, holds: (added: Nodes) => boolean): Promise<void> {
+  let nodes: Nodes = [];
+  const isReached = async (): Promise<boolean> => {
+    nodes = (await readNodes(queryClient, stuckMs)).nodes;
+    return nodes.length > 0 && holds(nodes.filter(({ id }) => !permanentNodes.includes(id)));
+  };
+  if (!(await until(isReached, stuckMs, 1000))) throw new Error(`${failure}: ${JSON.stringify(nodes)}`);
 }

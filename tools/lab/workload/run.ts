@@ -5,9 +5,17 @@ import { type Client, FaultError, type Row } from "../../../cluster/client/index
 import type { Random } from "../../../src/base/kernel/random.js";
 import type { Environment } from "./environment.js";
 import { type Deferrable, type Feature, Overlaps } from "./features.js";
-import type { Doc, Filter, Interval, Operation, Read, SchemaRule, UniqueRule } from "./model.js";
-import { Outages } from "./outages.js";
-import { drawTables, drawTenants, keyText, type Tenant, type TestTable } from "./scenario.js";
+import {
+  type Doc,
+  type Filter,
+  type Interval,
+  type Operation,
+  overlaps,
+  type Read,
+  type SchemaRule,
+  type UniqueRule,
+} from "./model.js";
+import { drawTables, drawTenants, keyText, type Tenant, type TestTable, tableNames } from "./scenario.js";
 import type { CheckResult } from "./verdict.js";
 
 export type Check =
@@ -195,4 +203,21 @@ export function describeOperation({ label, startMs, endMs, reads, steps, outcome
 /** Removes padding and quotes. */
 function shorten(text: string): string {
   return text.replace(/_{4,}/g, "_").replaceAll('"', "");
+}
+
+const outageCodes: readonly string[] = ["UNAVAILABLE", "DEADLINE_EXCEEDED", "UNKNOWN_OUTCOME"];
+
+/** When the workload's own clients found each table unavailable. Only such an outage explains a gap in a backup. */
+export class Outages {
+  private readonly byTable = new Map<string, Interval[]>(tableNames.map((name) => [name, []]));
+
+  /** Records a failed request, unless the table itself produced the error. */
+  record(tables: readonly { readonly name: string }[], code: string, request: Interval): void {
+    if (outageCodes.includes(code)) for (const { name } of tables) this.byTable.get(name)?.push(request);
+  }
+
+  /** For a table that the callers do not use, an outage of any of theirs counts. */
+  explains(table: string, gap: Interval): boolean {
+    return (this.byTable.get(table) ?? [...this.byTable.values()].flat()).some((outage) => overlaps(outage, gap));
+  }
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { goodputFindings, recoveryFinding } from "../../../../tools/lab/capacity/overload.js";
-import { findCapacity, refineCapacity } from "../../../../tools/lab/capacity/ramp.js";
+import { findCapacity, refineCapacity } from "../../../../tools/lab/experiment/ramp.js";
 import { requirement } from "../../../../tools/lab/live/findings.js";
 import { type Summary, summarize } from "../../../../tools/lab/load/statistics.js";
 import { type Outcome, secondsOf } from "../load/answers.js";

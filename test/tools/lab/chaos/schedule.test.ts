@@ -2,7 +2,7 @@ import { deepStrictEqual, ok, strictEqual } from "node:assert";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 import { catalogue, defaultFaults, faultNames, kindsOf, needsOf } from "../../../../tools/lab/chaos/catalogue.js";
 import type { FaultKind } from "../../../../tools/lab/chaos/fault.js";
-import { createFaultPlan, type ScheduledFault } from "../../../../tools/lab/chaos/schedule.js";
+import { createFaultPlan, type ScheduledFault } from "../../../../tools/lab/chaos/injector.js";
 
 function kinds(text: string): readonly FaultKind[] {
   const found = kindsOf(text);

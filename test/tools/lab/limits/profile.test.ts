@@ -11,9 +11,8 @@ import { encodeKey } from "../../../../src/data/table/key.js";
 import { readOptions } from "../../../../tools/lab/chaos/options.js";
 import { isAccepted } from "../../../../tools/lab/limits/boundary.js";
 import { catalogue } from "../../../../tools/lab/limits/catalogue.js";
-import { contentsOfSize, documentOf } from "../../../../tools/lab/limits/documents.js";
+import { contentsOfSize, documentOf, keyText, unicodeText } from "../../../../tools/lab/limits/documents.js";
 import { partNames, planRounds, type Round } from "../../../../tools/lab/limits/plan.js";
-import { keyText, unicodeText } from "../../../../tools/lab/limits/text.js";
 import { expectRows, Verdicts } from "../../../../tools/lab/limits/verdicts.js";
 import { namedProcessesOf } from "../../../../tools/lab/live/processes.js";
 

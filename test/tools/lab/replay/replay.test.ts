@@ -3,8 +3,7 @@
 import { strict as assert } from "node:assert";
 import fc from "fast-check";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
-import { arrivalsOf, poisson } from "../../../../tools/lab/replay/arrivals.js";
-import { createDemand } from "../../../../tools/lab/replay/demand.js";
+import { arrivalsOf, createDemand, poisson } from "../../../../tools/lab/replay/demand.js";
 import { Meter } from "../../../../tools/lab/replay/meter.js";
 import { onGrid, shuffled } from "../../../../tools/lab/replay/recorded.js";
 import { samplesOf } from "../../../src/prediction/forecast/samples.js";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Outages } from "../../../../tools/lab/workload/outages.js";
+import { Outages } from "../../../../tools/lab/workload/run.js";
 
 describe("a gap in a continuous backup", () => {
   it("is explained only by an outage of that table at that time", () => {

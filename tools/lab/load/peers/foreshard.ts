@@ -5,7 +5,7 @@ import { until } from "../../../../cluster/nats-server/until.js";
 import { type NodeLimits, nodeLimitsOf } from "../../live/node-limits.js";
 import { TrialCluster, type TrialClusterOptions } from "../../live/trial-cluster.js";
 import { scriptOf } from "../../upgrade/release.js";
-import { keyOf } from "../keys.js";
+import { keyOf } from "../dataset.js";
 import { connectLibrary } from "./library.js";
 import type { Peer } from "./peer.js";
 

@@ -4,8 +4,7 @@ import { isFaultCode, retryOf } from "../../../../src/base/kernel/fault.js";
 import type { CheckResult } from "../verdict.js";
 import { type Entry, isRefusal } from "./history.js";
 import { checkLinearizable } from "./linearizable.js";
-import { checkAppliedOnce, checkBatches, checkScans, checkStaleReads } from "./reads.js";
-import { contradiction, timelineOf } from "./timeline.js";
+import { checkAppliedOnce, checkBatches, checkScans, checkStaleReads, contradiction, timelineOf } from "./reads.js";
 
 export interface Counts {
   readonly acknowledged: number;

@@ -1,15 +1,21 @@
-// A table whose log makes its last possible moves. Getting there takes weeks, so the test appends the ledger records of
-// the earlier moves itself, and then requests the last ones as the leader would.
+// Workloads that take counters to their limits: the moves of a log, row versions, and the length of a backup chain.
 
+import { randomUUID } from "node:crypto";
+import { cp, readFile } from "node:fs/promises";
+import { basename, join } from "node:path";
+import { type Manifest, writeManifest } from "../../../cluster/backup/manifest.js";
 import { limits } from "../../../src/base/config/limits.js";
 import { maxSegment } from "../../../src/base/names/log-segments.js";
 import { streams, subjects } from "../../../src/base/names/subjects.js";
 import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { maxFirstVersion } from "../../../src/control/ledger/first-lsn.js";
 import { emptyView, fold } from "../../../src/control/ledger/fold.js";
 import { decodeLedgerRecord, encodeLedgerRecord } from "../../../src/control/ledger/record.js";
 import type { ClusterView } from "../../../src/control/ledger/view.js";
 import { zeroHash } from "../../../src/data/fragment/record.js";
+import { forEachOf } from "../live/loops.js";
 import { connectCore, withStreams } from "../live/nats-admin.js";
+import { backUp, expectRestorable } from "./audit.js";
 import { firstFragment } from "./placement.js";
 import { times } from "./sequences.js";
 import { type Context, nodeCount, stuckMs, type Testbed } from "./testbed.js";
@@ -18,6 +24,10 @@ import { errorText } from "./verdicts.js";
 
 const realMoves = 2;
 
+/**
+ * A table whose log makes its last possible moves. Getting there takes weeks, so the test appends the ledger records of
+ * the earlier moves itself, and then requests the last ones as the leader would.
+ */
 export async function exhaustLogMoves(context: Context): Promise<readonly TrackedTable[]> {
   const { bed } = context;
   const name = bed.newName("travelled");
@@ -79,4 +89,34 @@ async function appendToLedger(bed: Testbed, eventsOf: (view: ClusterView) => Led
     await nats.jetstream().publish(subjects.ledger(0), bytes, { expect: { lastSequence: view.seq }, timeout: stuckMs });
   };
   await bed.until(() => append().catch(errorText)).finally(() => nats.close());
+}
+
+/** One more than release 0.3 can restore. Later releases have no limit. */
+const chainLength = 1001;
+
+/** A table whose row versions start as high as they can, and whose chain of backups is very long. */
+export async function extendBackupChain(context: Context): Promise<readonly TrackedTable[]> {
+  const { bed } = context;
+  const table = await TrackedTable.create(context, "chain", { minVersion: maxFirstVersion });
+  await table.grow(3);
+  const last = await repeatIncrement(bed, await backUp(table, await backUp(table)), chainLength - 3);
+  await table.grow(3);
+  await bed.verdicts.check("backups", `${table.name}, backup ${chainLength} of a chain`, async () =>
+    expectRestorable(table, await backUp(table, last)),
+  );
+  return [table];
+}
+
+/** Appends copies of an incremental backup without changes to its chain, and returns the last. */
+async function repeatIncrement(bed: Testbed, increment: string, count: number): Promise<string> {
+  const { manifest }: { manifest: Manifest } = JSON.parse(await readFile(join(increment, "manifest.json"), "utf8"));
+  let last = { id: manifest.id, folder: increment };
+  await forEachOf(count, 16, async () => {
+    const since = { ...manifest.since, id: last.id, folder: basename(last.folder) };
+    const next = { id: randomUUID(), folder: bed.newFolder("backup") };
+    last = next;
+    await cp(increment, next.folder, { recursive: true });
+    await writeManifest(next.folder, { ...manifest, id: next.id, since });
+  });
+  return last.folder;
 }
