@@ -2,6 +2,7 @@
 // alone decides the order of events.
 
 import type { Random } from "../../../../src/base/kernel/random.js";
+import { subjects } from "../../../../src/base/names/subjects.js";
 import type { QueryClient } from "../../live/query-client.js";
 
 export type Body = Readonly<Record<string, unknown>>;
@@ -18,6 +19,10 @@ export interface Connection {
   after(ms: number, work: () => void): void;
   /** Sends a request once. The table `_cluster` takes transactions and administrative requests. */
   query(table: string, op: string, body: Body, timeoutMs: number, done: (outcome: Outcome) => void): void;
+}
+
+export function subjectOf(table: string, op: string): string {
+  return table === "_cluster" ? subjects.cluster(op) : subjects.query(table, op);
 }
 
 export function liveConnection(client: Pick<QueryClient, "query">): Connection {

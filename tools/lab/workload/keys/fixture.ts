@@ -15,7 +15,7 @@ import { TrialCluster, type TrialClusterOptions } from "../../live/trial-cluster
 import { type CheckResult, passed } from "../verdict.js";
 import { checkHistory, lostRows } from "./checks.js";
 import { KeyClients } from "./clients.js";
-import { type Body, liveConnection } from "./connection.js";
+import { type Body, liveConnection, subjectOf } from "./connection.js";
 import type { Entry } from "./history.js";
 import { createPlans, type WorkloadTable } from "./plans.js";
 import { type ReceiptCount, Receipts, receiptKey, receiptTable } from "./receipts.js";
@@ -73,7 +73,8 @@ export async function openWorkloads(cleanup: Cleanup, login: Login, options: Fix
   await createTables(queryClient, options.fragmentsPerTable);
 
   const mix = { tables: workTables, hot: 0.1, maxStaleMs: 2_000, relaxed: 0.25 };
-  const [plain, routed] = [liveConnection(queryClient), liveConnection(library)];
+  const plain = liveConnection({ query: (table, op, ...rest) => queryClient.ask(subjectOf(table, op), ...rest) });
+  const routed = liveConnection(library);
   const load = new KeyClients(createPlans(random.fork("workload"), mix), random.fork("think"), {
     clients: options.clients,
     thinkMs: 15,
