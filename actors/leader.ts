@@ -7,6 +7,7 @@ import { decodeAdminRequest } from "../src/api/protocol/admin-codec.js";
 import { decodeHeartbeat, decodeHostDied, isRenewal } from "../src/api/protocol/control.js";
 import { salvageHeartbeat } from "../src/api/protocol/heartbeat-salvage.js";
 import { limits } from "../src/base/config/limits.js";
+import { awaitsRaise } from "../src/base/config/versions.js";
 import { createAppender } from "../src/base/kernel/appender.js";
 import type { Context } from "../src/base/kernel/context.js";
 import {
@@ -329,9 +330,10 @@ function onTick(state: LeaderState, context: Context): Effects {
   if (state.leadership.kind !== "leading") return none;
   if (!isTickDue(state, context.nowMs)) return [nextTick(state, context.nowMs)];
   state.tickedAtMs = context.nowMs;
+  state.dirty = true;
+  if (awaitsRaise(state.tail.view)) return [nextTick(state, context.nowMs)];
   // To a ledger that has lost its tables, their logs seem unused.
   const isTrusted = state.recovery.isChecked(context.nowMs) && !state.recovery.isStopped;
-  state.dirty = true;
   return [
     nextTick(state, context.nowMs),
     ...(isTrusted ? state.trimmer.poll(state.tail.view, context) : none),

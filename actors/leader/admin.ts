@@ -3,7 +3,7 @@
 import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
 import { decodePolicy, defaultPolicy, type Policy } from "../../src/base/config/policy.js";
 import { choiceIn } from "../../src/base/config/policy-change.js";
-import { supports } from "../../src/base/config/versions.js";
+import { awaitsRaise, supports } from "../../src/base/config/versions.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import { type Fault, fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { quoted } from "../../src/base/kernel/quoted.js";
@@ -11,7 +11,7 @@ import { fenceHolds } from "../../src/control/ledger/drop-fence.js";
 import type { Incident, LedgerEvent } from "../../src/control/ledger/event.js";
 import { lastLsnOf } from "../../src/control/ledger/first-lsn.js";
 import { replicasOn, tableNamed } from "../../src/control/ledger/lookup.js";
-import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
+import { notRaised, unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
 import { alterTable } from "./alter-table.js";
 import { reportBackup } from "./backup-reports.js";
@@ -50,6 +50,7 @@ export function evaluate(
   request: AdminRequest,
   context: Context,
 ): Result<readonly LedgerEvent[]> {
+  if (awaitsRaise(draft.view) && request.kind !== "removeNode") return { ok: false, fault: notRaised(draft.view) };
   const evaluator = evaluators[request.kind] as (
     state: LeaderState,
     draft: Draft,

@@ -2,7 +2,9 @@
 // - One append is in flight at a time.
 // - Each stage sees the events of the stages before it.
 // - Stages only reconcile the view with the desired state, so a new leader resumes where the old one stopped.
+// - Until the cluster version allows serving, only the stages run that the raise depends on.
 
+import { awaitsRaise } from "../../src/base/config/versions.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import type { Effect, Effects } from "../../src/base/kernel/effect.js";
 import { none } from "../../src/base/kernel/effect.js";
@@ -44,8 +46,30 @@ export function writeNextRecord(state: LeaderState, context: Context): Effects {
   }
   const incident = state.recovery.loss(context);
   if (incident !== undefined) return submit(state, [{ kind: "incidentReported", incident }], []);
-  if (state.upgrade.isDue) return submit(state, [versionRaised(context)], []);
+  const { dueVersion } = state.upgrade;
+  if (dueVersion !== undefined) return submit(state, [versionRaised(dueVersion, context)], []);
   const draft = createDraft(state.tail.view);
+  const commands = (awaitsRaise(draft.view) ? draftBeforeRaise : draftChanges)(state, draft, context);
+  state.dirty = recordIncidents(state, draft) || commands.more;
+  return draft.events.length === 0
+    ? commands.answers
+    : [...commands.answers, ...submit(state, draft.events, commands.held)];
+}
+
+interface Drafted extends CarriedOut {
+  /** Changes remain for the next record. */
+  readonly more: boolean;
+}
+
+/** The raise waits for every node to return or be removed. A primary's restart is noticed only as its node returns. */
+function draftBeforeRaise(state: LeaderState, draft: Draft, context: Context): Drafted {
+  const more = movePrimaries(state, draft, recordMembers(state, draft, context));
+  const commands = carryOutCommands(state, draft, context);
+  recordUnreadable(draft, context);
+  return { ...commands, more: more || commands.full };
+}
+
+function draftChanges(state: LeaderState, draft: Draft, context: Context): Drafted {
   const lease = leaseChange(state.config, draft.view, context.nowMs >= state.sessions.inheritedUntilMs());
   if (lease !== undefined) draft.emit(lease);
   const returns = recordMembers(state, draft, context);
@@ -67,14 +91,9 @@ export function writeNextRecord(state: LeaderState, context: Context): Effects {
     recordSizes(state, draft, context);
     scaleNodes(state, draft, context);
     recordSightings(state, draft, context);
-    recordUnreadable(draft, context);
     state.openIncidents.review(draft, () => tasksOf(state, draft.view, context), context);
   }
-  more = recordIncidents(state, draft) || more;
-  state.dirty = more;
-  return draft.events.length === 0
-    ? commands.answers
-    : [...commands.answers, ...submit(state, draft.events, commands.held)];
+  return { ...commands, more };
 }
 
 interface CarriedOut {

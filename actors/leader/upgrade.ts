@@ -4,10 +4,12 @@
 //    write is a compare-and-set, so a raise cannot overtake an acknowledged hold.
 // 2. Supervisors see the decision and make older releases fail at startup (`cluster/supervisor/version-guard.ts`).
 // 3. Each partition's leader checks that no older process started meanwhile, and appends `clusterVersionRaised`.
+// A ledger below `minClusterVersion` goes through these steps for that version first, so that it is served even if
+// processes of the previous release keep it from going further.
 
 import type { AdminAnswer } from "../../src/api/protocol/admin.js";
 import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
-import { baseClusterVersion, protocolVersion } from "../../src/base/config/versions.js";
+import { awaitsRaise, baseClusterVersion, minClusterVersion, protocolVersion } from "../../src/base/config/versions.js";
 import {
   type Effect,
   type Effects,
@@ -66,7 +68,7 @@ export class Upgrade {
   private commands: Command[] = [];
   private cleanSinceMs: number | undefined;
   private isLeading = false;
-  private isApproved = false;
+  private approvedVersion = 0;
   /**
    * The `holdVersion` option has yet to be stored. A standby stores it too, because the leader may run an older
    * release.
@@ -81,15 +83,15 @@ export class Upgrade {
     this.mustHold = config.holdVersion === true && config.partition === 0;
   }
 
-  /** Whether the leader should now append `clusterVersionRaised`. */
-  get isDue(): boolean {
-    return this.isApproved && this.tail.view.clusterVersion < protocolVersion;
+  /** The version that the leader should now append with `clusterVersionRaised`, if any. */
+  get dueVersion(): number | undefined {
+    return this.approvedVersion > this.tail.view.clusterVersion ? this.approvedVersion : undefined;
   }
 
   /** Call at startup and whenever this member starts or stops leading. */
   restart(isLeading: boolean): Effects {
     this.isLeading = isLeading;
-    this.isApproved = false;
+    this.approvedVersion = 0;
     this.cleanSinceMs = undefined;
     this.round = undefined;
     return [...this.rejectAll(interrupted), ...this.beginRound()];
@@ -116,6 +118,16 @@ export class Upgrade {
     this.mustHold = false;
     const done = { done: true, viewSeq: this.tail.view.seq } as const;
     return [...(round.command ? this.answer(round.command, done) : none), ...this.endRound()];
+  }
+
+  /** The version of the next raise. */
+  private get target(): number {
+    return awaitsRaise(this.tail.view) && this.record.version < protocolVersion ? minClusterVersion : protocolVersion;
+  }
+
+  /** A hold does not stop a raise that was decided before it. */
+  private get isHeld(): boolean {
+    return this.record.held && this.record.version < this.target;
   }
 
   private get hasWork(): boolean {
@@ -155,24 +167,26 @@ export class Upgrade {
     }
     const { record } = this;
     const { clusterVersion } = this.tail.view;
-    if (clusterVersion > record.version)
-      return this.write({ version: clusterVersion, held: false, forced: false }, seq);
+    if (clusterVersion > record.version) {
+      const held = (record.held || this.mustHold) && clusterVersion < protocolVersion;
+      return this.write({ version: clusterVersion, held, forced: false }, seq);
+    }
     if (record.version >= protocolVersion) this.mustHold = false;
     if (this.mustHold) return this.write({ ...record, held: true }, seq);
     if (seq === 0 && (record.held || record.version > baseClusterVersion)) return this.write(record, seq);
-    if (record.held) this.cleanSinceMs = undefined;
-    if (!this.hasWork || (record.held && this.commands.length === 0)) return this.endRound(slowPollIntervalMs);
+    if (this.isHeld) this.cleanSinceMs = undefined;
+    if (!this.hasWork || (this.isHeld && this.commands.length === 0)) return this.endRound(slowPollIntervalMs);
     const ticket = this.tickets.next();
     this.round = { step: "surveying", ticket, seq };
     return [{ kind: "surveyVersions", stream: streams.ledger(this.config.partition), ticket }];
   }
 
   private onSurveyed(survey: VersionSurvey, seq: number, nowMs: number): Effects {
-    const { record } = this;
-    const isClean = !record.held && obstacles(this.tail.view, survey, record).length === 0;
-    const isDecided = record.version >= protocolVersion;
-    this.cleanSinceMs = isClean ? (this.cleanSinceMs ?? nowMs) : undefined;
-    this.isApproved = isClean && isDecided && survey.requiredVersion >= protocolVersion;
+    const { record, target } = this;
+    const isClean = !this.isHeld && obstacles(this.tail.view, survey, record, target).length === 0;
+    const isDecided = record.version >= target;
+    this.cleanSinceMs = isClean && !isDecided ? (this.cleanSinceMs ?? nowMs) : undefined;
+    this.approvedVersion = isClean && isDecided && survey.requiredVersion >= target ? target : 0;
     const [command] = this.commands;
     if (command !== undefined) {
       const next = this.recordAfter(command.request, survey);
@@ -180,7 +194,7 @@ export class Upgrade {
       return [...this.answer(command, { fault: next.fault }), ...this.endRound()];
     }
     if (!isDecided && this.config.partition === 0 && nowMs - (this.cleanSinceMs ?? nowMs) >= cleanForMs)
-      return this.write({ version: protocolVersion, held: false, forced: false }, seq);
+      return this.write({ version: target, held: false, forced: false }, seq);
     return this.endRound(survey.readers === undefined ? slowPollIntervalMs : pollIntervalMs);
   }
 
@@ -192,7 +206,7 @@ export class Upgrade {
       return fail("NOT_POSSIBLE", `the cluster version has already been raised to ${record.version}; ${remedy}`);
     }
     if (request.force !== true) return ok({ ...record, held: false });
-    const [outdated] = outdatedProcesses(this.tail.view, survey);
+    const [outdated] = outdatedProcesses(this.tail.view, survey, protocolVersion);
     if (outdated !== undefined) return fail("NOT_POSSIBLE", `the cluster version cannot be raised: ${outdated}`);
     return ok({ version: Math.max(record.version, protocolVersion), held: false, forced: true });
   }
@@ -209,7 +223,7 @@ export class Upgrade {
       version: view.clusterVersion,
       latest: protocolVersion,
       held: this.record.held,
-      waitingFor: obstacles(view, survey, this.record),
+      waitingFor: obstacles(view, survey, this.record, this.target),
       processes: runningProcesses(view, survey),
     };
     return this.commands

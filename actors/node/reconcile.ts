@@ -5,6 +5,7 @@
 //   holds its range.
 // - The log may be ahead of the ledger. A child that the ledger does not show yet is kept while its parent is here.
 
+import { awaitsRaise } from "../../src/base/config/versions.js";
 import type { Effect, Effects, Level, StoreClear } from "../../src/base/kernel/effect.js";
 import { fault } from "../../src/base/kernel/fault.js";
 import { invariant } from "../../src/base/kernel/invariant.js";
@@ -53,6 +54,7 @@ export function reconcile(state: NodeState, partition: number, record?: Uint8Arr
   if (standing === "forked" || lossOf(view) !== undefined) return suspend(state, view, "error", "ledgerLost");
   if (standing !== "member") return [...suspend(state, view, "error", "ledgerForeign"), ...onForeignStore(state, view)];
   if (isAssignedToOther(state.config, view)) return suspend(state, view, "warn", "nodeNameHeldByOther");
+  if (awaitsRaise(view)) return suspend(state, view, "info", "clusterVersionNotRaised");
   // A prompt flush keeps the nodes' disks close to each other in case the log is lost in a crash.
   const soon = view.lastUse?.seq === view.seq;
   const saved: Effect = { kind: "commit", writes: stored.save(view, record), soon };

@@ -1,10 +1,11 @@
 // Keeps a router from answering on the basis of a lost or rolled-back ledger, which lacks tables that exist.
 // - While any control partition awaits recovery, requests fail. Transactions and credentials span partitions.
+// - They also fail until the cluster version allows serving, except those with which an operator lets it be raised.
 // - After its start, a router holds requests until each leader has compared its ledger with the nodes' disks.
 
 import { decodeAdminAnswer } from "../../src/api/protocol/admin-codec.js";
 import { isAt, operationNames } from "../../src/api/protocol/operations.js";
-import { baseClusterVersion, featureVersions } from "../../src/base/config/versions.js";
+import { awaitsRaise } from "../../src/base/config/versions.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import {
   type AskOutcome,
@@ -17,6 +18,7 @@ import {
 import { type Fault, fault } from "../../src/base/kernel/fault.js";
 import type { Tickets } from "../../src/base/kernel/tickets.js";
 import { subjects } from "../../src/base/names/subjects.js";
+import { notRaised } from "../../src/control/ledger/node-versions.js";
 import { lossOf } from "../../src/control/ledger/standing.js";
 import type { RouterConfig } from "./config.js";
 import type { ViewSource } from "./locations.js";
@@ -33,6 +35,9 @@ const diagnostics = ["ping", "nodes", "incidents", "health", "clusterVersion", "
 const exempt: ReadonlySet<string> = new Set(
   [...diagnostics, ...operationNames.filter((op) => isAt("supervisor", op))].map(subjects.cluster),
 );
+const neededForRaise: ReadonlySet<string> = new Set(
+  ["holdVersion", "releaseVersion", "removeNode"].map(subjects.cluster),
+);
 const lost = fault(
   "UNAVAILABLE",
   "the cluster's metadata in NATS was lost or rolled back, and is not recovered yet; run: foreshard recover",
@@ -47,6 +52,7 @@ export class LedgerGuard {
   private held: { readonly request: Request; readonly untilMs: number }[] = [];
   private waitUntilMs = 0;
   private isLost = false;
+  private notRaised: Fault | undefined;
 
   constructor(
     private readonly config: RouterConfig,
@@ -63,7 +69,10 @@ export class LedgerGuard {
   }
 
   accept(request: Request, context: Context): Effects {
-    if ((!this.isLost && this.awaited.size === 0) || exempt.has(request.subject)) return this.pass(request, context);
+    const isConfirmed = !this.isLost && this.awaited.size === 0;
+    if (isConfirmed && this.notRaised !== undefined && !isExemptBeforeRaise(request))
+      return [refuse(request, this.notRaised)];
+    if (isConfirmed || exempt.has(request.subject)) return this.pass(request, context);
     if (this.isLost || this.held.length >= maxHeld) return [refuse(request, this.isLost ? lost : starting)];
     this.held.push({ request, untilMs: context.nowMs + Math.min(maxHeldMs, timeoutOf(request.body) ?? maxHeldMs) });
     return none;
@@ -72,6 +81,8 @@ export class LedgerGuard {
   viewChanged(context: Context): Effects {
     const views = Array.from({ length: this.source.partitions() }, (_, partition) => this.source.view(partition));
     this.isLost = views.some((view) => view !== undefined && lossOf(view) !== undefined);
+    const old = views.find((view) => view !== undefined && view.seq > 0 && awaitsRaise(view));
+    this.notRaised = old && notRaised(old);
     return this.release(context);
   }
 
@@ -113,13 +124,15 @@ export class LedgerGuard {
   private release(context: Context): Effects {
     for (const [partition, seq] of this.awaited) {
       const view = this.source.view(partition);
-      // A leader before release 0.4 makes no comparison.
-      const isOlder = (view?.leaderVersion ?? baseClusterVersion) < featureVersions.histories;
-      if (view !== undefined && (isOlder || view.seq >= seq)) this.awaited.delete(partition);
+      if (view !== undefined && view.seq >= seq) this.awaited.delete(partition);
     }
     if (this.awaited.size > 0 && !this.isLost) return none;
     return this.held.splice(0).flatMap(({ request }) => this.accept(request, context));
   }
+}
+
+function isExemptBeforeRaise({ subject }: Request): boolean {
+  return exempt.has(subject) || neededForRaise.has(subject);
 }
 
 function refuse({ from }: Request, why: Fault): Effect {

@@ -5,7 +5,7 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import type { Subscription } from "nats";
-import { supports } from "../../src/base/config/versions.js";
+import { minClusterVersion } from "../../src/base/config/versions.js";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { isTenantUser, sessionName } from "../../src/base/names/users.js";
 import type { EngineAccess } from "../nats-server/access.js";
@@ -24,7 +24,7 @@ import { openSessions, type Sessions } from "./sessions.js";
 import { type DirectoryStore, openStore } from "./store.js";
 import { admitTenant } from "./tenants.js";
 import { sharedRuns, takeTurns } from "./turns.js";
-import { adoptUsers, deleteUsersFile, readUsersFile, type UsersFile, writeUsersFile } from "./users-file.js";
+import { adoptUsers, deleteUsersFile, readUsersFile, type UsersFile } from "./users-file.js";
 
 export interface LoginPorts {
   readonly access: EngineAccess;
@@ -39,8 +39,6 @@ export interface LoginPorts {
 export interface Change {
   step(directory: Directory, given: Circumstances): Result<Directory>;
   readonly timeoutMs: number;
-  /** The password that the step stores a hash of. */
-  readonly newPass?: string;
   readonly needsSeats?: boolean;
 }
 
@@ -102,7 +100,7 @@ export class Logins {
 
   /** Whether no release before 0.4 can run in the cluster any more. */
   get isUpgraded(): boolean {
-    return supports({ clusterVersion: this.clusterVersion?.() }, "storedLogins");
+    return (this.clusterVersion?.() ?? 0) >= minClusterVersion;
   }
 
   /** Call once JetStream is available, and the data folder is known to belong to this cluster. */
@@ -122,17 +120,13 @@ export class Logins {
     return ok(undefined);
   }
 
-  change({ step, timeoutMs, newPass, needsSeats = false }: Change): Promise<Result<Directory>> {
+  change({ step, timeoutMs, needsSeats = false }: Change): Promise<Result<Directory>> {
     const endMs = performance.now() + timeoutMs;
     return this.inTurn(async () => {
-      const supported =
-        this.isUpgraded || this.ports.access.source !== "external" ? await this.sessions.connect() : notUpgraded;
+      const supported = this.isUpgraded ? await this.sessions.connect() : notUpgraded;
       if (!supported.ok) return supported;
       const given = await this.circumstances(needsSeats);
-      const stored = await this.store.update((known) => step(known, given), endMs - performance.now());
-      if (!stored.ok || this.isUpgraded) return stored;
-      const written = await writeUsersFile(this.ports.path, stored.value, newPass);
-      return written.ok ? stored : written;
+      return this.store.update((known) => step(known, given), endMs - performance.now());
     });
   }
 

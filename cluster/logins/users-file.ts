@@ -1,6 +1,6 @@
 // `users.json`, in which releases up to 0.3 keep the added users of one machine with their passwords.
-// Below cluster version 4 such a release may run on the data folder again, so every change is written to the file too,
-// and at each start the file overrides the directory. From that version on, it is merged once and deleted.
+// Below cluster version 4 such a release may run on the data folder again, so the users cannot be changed, and at
+// each start the file overrides the directory. From that version on, it is merged once and deleted.
 
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,7 +8,6 @@ import * as z from "zod";
 import { userOperations } from "../../src/api/protocol/user-operations.js";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { valueOfJson } from "../../src/base/kernel/json-text.js";
-import { writePrivate } from "../nats-server/credentials.js";
 import {
   type Circumstances,
   type Directory,
@@ -41,30 +40,6 @@ export async function readUsersFile(dataDir: string): Promise<Result<UsersFile |
 
 export function deleteUsersFile(dataDir: string): Promise<void> {
   return rm(pathOf(dataDir), { force: true });
-}
-
-/** Writes the users whose password is `newPass` or is already in the file. */
-export async function writeUsersFile(dataDir: string, { users }: Directory, newPass = ""): Promise<Result<void>> {
-  const before = await readUsersFile(dataDir);
-  if (!before.ok) return before;
-  const passwords = [newPass, ...(before.value ?? []).map(({ pass }) => pass)];
-  const lines = users.flatMap(({ hash, rotatedMs: _, ...user }) => {
-    const pass = passwords.find((one) => hashOf(one) === hash);
-    return pass === undefined ? [] : { ...user, pass };
-  });
-  try {
-    await writePrivate(
-      pathOf(dataDir),
-      `${JSON.stringify(
-        lines.map((line, seat) => ({ ...line, seat })),
-        null,
-        2,
-      )}\n`,
-    );
-    return ok(undefined);
-  } catch (error) {
-    return fail("DATA_DIR", `${pathOf(dataDir)} cannot be written: ${error instanceof Error ? error.message : error}`);
-  }
 }
 
 export function adoptUsers(

@@ -42,7 +42,7 @@ import { type ClusterWatcher, openServers } from "./servers.js";
 import { openSite, type Site } from "./site.js";
 import { readStartCalendar, storeCalendar } from "./start-calendar.js";
 import { supervisorTuning } from "./tuning.js";
-import { openVersionGuard, type VersionGuard } from "./version-guard.js";
+import { checkEarlierReleases, openVersionGuard } from "./version-guard.js";
 
 export type { ClusterWatcher };
 
@@ -156,6 +156,8 @@ async function bringUp(
   closers.push(async () => logins.value?.close());
   const arrived = await awaitStreams(dataDir, access.value, watch);
   if (!arrived.ok) return arrived;
+  const alone = await checkEarlierReleases(access.value.inner.control, dataDir, watch);
+  if (!alone.ok) return alone;
   const copies = await prepareStreams({ inbox, access: access.value, dataDir, options, notice });
   if (!copies.ok) return copies;
   const guard = await openVersionGuard(inbox, dataDir, log);
@@ -163,6 +165,7 @@ async function bringUp(
   closers.push(() => guard.value.close());
   const adopted = await logins.value?.start(guard.value.version);
   if (adopted?.ok === false) return adopted;
+  guard.value.start();
 
   watcher.onProgress?.("starting the hosts");
   const ground = {
@@ -182,7 +185,7 @@ async function bringUp(
   if (!free.ok) return free;
   const record = hostRecord(path);
   closers.push(() => record.settled());
-  const supervisor = supervisorOf(plans, options, early, connection.value, log, watch, record, guard.value);
+  const supervisor = supervisorOf(plans, options, early, connection.value, log, watch, record);
   const page = await openPage({
     page: options.page,
     orders: options.pageActions,
@@ -249,7 +252,7 @@ async function bringUp(
   const served = await checkServed(access.value, supervisor, facts.controlPartitions, watcher);
   if (!served.ok) return served;
   if (options.machine === undefined && served.value.length === 0) await recordOwner(inbox, dataDir);
-  await guard.value.start(notice);
+  await guard.value.settle(notice);
   supervisor.startLate();
   const cluster = clusterOf(access.value, supervisor, path, {
     startedInMs: Math.round(performance.now() - begunMs),
@@ -305,7 +308,6 @@ function supervisorOf(
   log: Log,
   watcher: ClusterWatcher,
   record: HostRecord,
-  guard: VersionGuard,
 ): Supervisor {
   const supervisor: Supervisor = new Supervisor(plans, {
     moduleUrl: hostModule,
@@ -316,7 +318,7 @@ function supervisorOf(
       if (event === "hostRestarted") watcher.onNotice?.(`${fields?.host} has restarted`);
       if (event === "hostRestartFailed") watcher.onNotice?.(`${fields?.host} failed to start: ${fields?.why}`);
     },
-    drawIncarnation: () => guard.incarnation(randomBytes(8).toString("hex")),
+    drawIncarnation: () => randomBytes(8).toString("hex"),
     began: () => record.note(supervisor.hosts()),
     died(plan, incarnation) {
       watcher.onNotice?.(`${plan.id} died`);

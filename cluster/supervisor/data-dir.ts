@@ -33,6 +33,11 @@ function formatOf(clusterVersion: number): number {
   return baseFormat + clusterVersion - baseClusterVersion;
 }
 
+/** The cluster version that the folder had reached when it was opened. */
+export function clusterVersionOf({ format }: FolderFacts): number {
+  return baseClusterVersion + format - baseFormat;
+}
+
 const made = z.object({
   format: z.int().min(baseFormat).max(dataFormat),
   clusterId: z.string(),
@@ -53,8 +58,6 @@ export interface DataDir {
   /** Absolute, with symbolic links resolved. */
   readonly path: string;
   readonly facts: FolderFacts;
-  /** The folder existed before this start, and release 0.2 could still open it. */
-  readonly isUpgrading: boolean;
   release(): Promise<void>;
 }
 
@@ -71,12 +74,10 @@ export async function openDataDir(options: Fixed, joined?: JoinedFacts): Promise
   if (!lock.ok) return lock;
   const file = join(real, "foreshard.json");
   if (!existsSync(file)) await mirror(join(real, copyName), file);
-  const existed = existsSync(file);
   const facts = await factsOf(real, options, joined);
   if (facts.ok) {
     await mirror(file, join(real, copyName));
-    const isUpgrading = existed && facts.value.format === baseFormat;
-    return ok({ path: real, facts: facts.value, isUpgrading, release: lock.value });
+    return ok({ path: real, facts: facts.value, release: lock.value });
   }
   await lock.value();
   return facts;
@@ -100,7 +101,7 @@ export async function changeFacts(dataDir: DataDir, changes: Partial<FolderFacts
   const facts = { ...dataDir.facts, ...changes, format: dataFormat };
   await writePrivate(file, `${JSON.stringify(facts, null, 2)}\n`);
   await mirror(file, join(dataDir.path, copyName));
-  return { ...dataDir, facts, isUpgrading: false };
+  return { ...dataDir, facts };
 }
 
 /** Failures are ignored, so that a cluster still starts on a full disk. */

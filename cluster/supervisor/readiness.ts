@@ -2,6 +2,7 @@
 // - The cluster is ready when every control partition has a leader and every node of this start is up.
 // - Fragments that still do not serve after a timeout are only reported, so that a faulty one does not block the rest.
 // - So is a lost ledger that needs an operator, because `foreshard recover` works on the running cluster.
+// - So is a cluster version that is too low, because its raise may need the other machines to start, or an operator.
 
 import * as z from "zod";
 import { recoveryAnswer } from "../../src/api/protocol/recovery-status.js";
@@ -10,8 +11,9 @@ import { until } from "../nats-server/until.js";
 import { askCluster, missingNode, nodesAnswer } from "../runtime/ask-cluster.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { supervisorTuning } from "./tuning.js";
+import { whyNotRaised } from "./version-guard.js";
 
-/** Stands for the closed tables while the cluster awaits recovery. It is not a valid table name. */
+/** Stands for the closed tables while the cluster awaits recovery or a raise of its version. It is not a valid table name. */
 export const allTables = "all tables";
 
 const tablesAnswer = z.object({
@@ -53,7 +55,11 @@ export async function waitUntilReady(
   let closed: readonly string[] = [];
   await until(async () => {
     closed = await closedTables(inbox);
-    return closed.length === 0 || expected.isCancelled() || ((await needsOperator()) && obstacle?.stopsAll === true);
+    if (closed.length === 0 || expected.isCancelled()) return true;
+    if ((await needsOperator()) && obstacle?.stopsAll === true) return true;
+    const why = performance.now() >= suspectAtMs ? await whyNotRaised(inbox) : undefined;
+    if (why !== undefined) obstacle = { text: `no queries are served, because ${why}`, stopsAll: true };
+    return why !== undefined;
   }, limits.fragmentsMs);
   if (obstacle !== undefined) expected.notice?.(obstacle.text);
   return ok(obstacle?.stopsAll === true ? [allTables] : closed);

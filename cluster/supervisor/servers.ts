@@ -48,7 +48,7 @@ export async function openServers(
 
 export async function startManagedServers(
   options: StartOptions,
-  { path, facts, isUpgrading }: DataDir,
+  { path, facts }: DataDir,
   log: Log,
   watcher: ClusterWatcher,
   more: Pick<EngineOptions, "onBegun" | "isReceiving">,
@@ -64,8 +64,6 @@ export async function startManagedServers(
     durability: options.durability,
     ...(options.natsServer === undefined ? {} : { binary: options.natsServer }),
     seats: options.users,
-    // Hosts of 0.2 may join until the cluster version is raised.
-    streamImports: isUpgrading || options.holdVersion ? "none" : "all",
     ...(tls.value === undefined ? {} : { tls: tls.value }),
     ...(options.natsAdvertise.length === 0 ? {} : { advertise: options.natsAdvertise }),
     ...(options.routeAdvertise.length === 0 ? {} : { routeAdvertise: options.routeAdvertise }),

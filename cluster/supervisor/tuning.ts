@@ -29,6 +29,8 @@ export const supervisorTuning = {
   /** Bounds of the interval at which the target node count is read. */
   minScalingPollMs: 250,
   maxScalingPollMs: 2_000,
+  /** How long a start waits for processes of earlier releases to go. NATS lists a killed one for up to a minute. */
+  earlierReleasesMs: 70_000,
   versionPollMs: 400,
   /**
    * Poll interval after the version is raised. Polling then only restores the required version if its stream was lost.

@@ -23,7 +23,7 @@ export function bannerOf(cluster: RunningCluster, options: StartOptions, isLogge
   const where = near.startsWith("..") ? cluster.dataDir : near;
   const flag = where === "data" ? "" : ` --data-dir ${where}`;
   if (cluster.closedTables.includes(allTables))
-    return `Foreshard is running, but serves no queries yet. In another terminal, run: npx foreshard${flag} recover`;
+    return `Foreshard is running, but serves no queries yet; see the reason above. In another terminal, run its command as: npx foreshard${flag} <command>`;
   const isPublic = isLogged || (options.machine ?? cluster.machine) !== undefined;
   const natsUrl = isPublic ? cluster.natsUrl.replace(/\/\/.*@/, "//") : cluster.natsUrl;
   const pageUrl = isPublic ? cluster.pageUrl?.replace(/\?.*/, "") : cluster.pageUrl;

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { ClusterVersionInfo } from "../../cluster/client/index.js";
-import { releaseOf } from "../../src/base/config/versions.js";
+import { awaitsRaise, minClusterVersion, protocolVersion, releaseOf } from "../../src/base/config/versions.js";
 import { commandOf } from "./operation-command.js";
 import { write, writeJson, writeTable } from "./output.js";
 import { acting, type CommonOptions, withClient, withCommon } from "./session.js";
@@ -35,6 +35,10 @@ async function release(options: CommonOptions & { readonly force?: boolean }): P
 async function show(info: ClusterVersionInfo, options: CommonOptions): Promise<void> {
   if (options.json === true) return writeJson(info);
   await write(`cluster version ${info.version}: ${stateOf(info)}\n`);
+  if (awaitsRaise({ clusterVersion: info.version }))
+    await write(
+      `  release ${releaseOf(protocolVersion)} serves no queries below cluster version ${minClusterVersion}\n`,
+    );
   for (const reason of info.waitingFor) await write(`  ${reason}\n`);
   await writeTable(
     ["PROCESS", "VERSION", "RELEASE"],

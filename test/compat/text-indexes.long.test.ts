@@ -20,7 +20,7 @@ describe("indexes on text that release 0.3 wrote", function () {
     folder = await mkdtemp(join(tmpdir(), "foreshard-text-"));
     const archive = join(root, "test/compat/fixtures/0.3/text-indexes.tar.gz");
     await run("tar", ["-xzf", archive, "--no-same-owner"], { cwd: folder });
-    cluster = await startCluster({ nodes: 1, dataDir: join(folder, "data"), holdVersion: true });
+    cluster = await startCluster({ nodes: 1, dataDir: join(folder, "data") });
     db = await cluster.connect();
   });
   after(async () => {
@@ -52,12 +52,7 @@ describe("indexes on text that release 0.3 wrote", function () {
       await assert.rejects(db.table(table).put("new", doc), exists);
   }
 
-  it("answer correctly and are enforced before the cluster version is raised", async () => {
-    for (const table of tables) await checkRows(table);
-  });
-
-  it("are rebuilt after it, and their duplicates are reported", async () => {
-    await db.admin.releaseVersion();
+  it("answer correctly and are enforced while they are rebuilt, and their duplicates are reported", async () => {
     const reported = async () => (await db.cluster.incidents()).filter(({ what }) => what === "indexDuplicates");
     const isRebuilding = async (table: string) => (await db.cluster.indexes(table)).some(({ why }) => why);
     for (const table of tables) {

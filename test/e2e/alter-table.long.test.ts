@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { until } from "../../cluster/nats-server/until.js";
-import { protocolVersion } from "../../src/base/config/versions.js";
 import { hangMs } from "../hang.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
@@ -26,24 +25,11 @@ describe("altering a table", function () {
     return expiresAt && Math.round((expiresAt.getTime() - Date.now()) / dayMs);
   };
 
-  before(() => guarded.begin({ nodes: 2, holdVersion: true }));
+  before(() => guarded.begin({ nodes: 2 }));
   after(() => guarded.close());
 
-  it("needs cluster version 3, like the other new settings", async () => {
-    const { admin } = guarded.client;
-    assert.match(await run("table", "create", name, "--fragments", "2", "--replicas", "1", "--ttl", "2d"), /is ready/);
-    for (const call of [
-      () => admin.alterTable({ name, ttlMs: dayMs }),
-      () => admin.createIndex({ table: name, name: "mail", fields: "mail", caseInsensitive: true }),
-      () => admin.reportBackup({ name: "b", coveredUntilMs: 1, oldestMs: 0, gaps: [] }),
-      () => admin.revokeTenantCredentials({ tenant: "acme" }),
-    ])
-      await assert.rejects(call, { code: "NOT_POSSIBLE", message: /needs cluster version 3/ });
-    await admin.releaseVersion();
-    assert.ok(await until(async () => (await admin.clusterVersion()).version === protocolVersion, hangMs));
-  });
-
   it("changes the settings online, keeps them through a restart, and is audited", async () => {
+    assert.match(await run("table", "create", name, "--fragments", "2", "--replicas", "1", "--ttl", "2d"), /is ready/);
     const put = (key: string) => guarded.client.table(name).put(key, {});
     await put("first");
     await guarded.client.admin.alterTable({ name, ttlMs: 5 * dayMs, tenantKey: "partition" });
@@ -54,7 +40,7 @@ describe("altering a table", function () {
     const isCopied = async (): Promise<boolean> =>
       (await guarded.client.admin.alterTable({ name, replicas: 2 })).copies === 2;
     assert.ok(await until(isCopied, hangMs, 500));
-    await guarded.restart({ holdVersion: false });
+    await guarded.restart();
     await put("fourth");
     assert.deepEqual(await Promise.all(["first", "second", "third", "fourth"].map(daysLeft)), [2, 5, 9, 9]);
     assert.match(
@@ -71,7 +57,7 @@ describe("altering a table", function () {
     assert.deepEqual([await isOn("usual"), await isOn("whole")], [true, false]);
     assert.match(await run("table", "alter", "whole", "--partition-splits"), /was altered: .*partition splits/);
     assert.match(await run("table", "alter", "usual", "--no-partition-splits"), /was altered/);
-    await guarded.restart({ holdVersion: false });
+    await guarded.restart();
     assert.deepEqual([await isOn("usual"), await isOn("whole")], [false, true]);
   });
 

@@ -177,26 +177,19 @@ describe("logins", function () {
   describe("on one machine", () => {
     const report = { user: "report", pass: "password-from-release-0.3" };
     const pathOf = (name: string): string => join(single.cluster.dataDir, name);
-    const linesInFile = async (): Promise<Login[]> => JSON.parse(await readFile(pathOf("users.json"), "utf8"));
     let added: Login;
 
-    it("keep the passwords in users.json, and the file current while a rollback is possible", async () => {
-      await single.begin({ ...small, holdVersion: true });
+    it("keep the passwords that users.json holds", async () => {
+      await single.begin(small);
       const line = { ...report, role: "reader", tables: ["kept"], reads: [], limits: {}, seat: 5, sinceMs: 1 };
       await writeFile(pathOf("users.json"), JSON.stringify([line, { ...line, user: "gone-too", seat: 6 }]));
       await single.restart();
       added = await single.client.admin.addUser({ user: "added", role: "reader" });
       await single.client.admin.removeUser("gone-too");
       assert.deepEqual(await admitsOnSingle(report, added), [true, true]);
-      assert.deepEqual(
-        (await linesInFile()).map(({ pass }) => pass),
-        [report.pass, added.pass],
-      );
-      await assert.rejects(single.client.admin.exportLogins(), { code: "NOT_POSSIBLE" });
     });
 
-    it("leave no password on disk once the version is raised", async () => {
-      await single.client.admin.releaseVersion();
+    it("leave no password on disk", async () => {
       assert.ok(await until(() => !existsSync(pathOf("users.json")), hangMs));
       for (const name of ["logins.json", "nats/0/nats-server.conf"])
         assert.ok(!(await readFile(pathOf(name), "utf8")).includes(report.pass), name);
@@ -243,7 +236,7 @@ describe("logins", function () {
       const manager = await (await single.insider()).jetstreamManager();
       await manager.streams.delete("FORESHARD_LOGINS");
       assert.deepEqual(await admitsOnSingle(report), [true]);
-      await single.restart({ holdVersion: false });
+      await single.restart();
       await single.client.admin.removeUser("added");
       await single.cluster.stop();
       await rm(pathOf("logins.json"));

@@ -6,10 +6,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { connect, FaultError } from "../../cluster/client/index.js";
-import { until } from "../../cluster/nats-server/until.js";
-import { protocolVersion } from "../../src/base/config/versions.js";
 import { collect } from "../../tools/lab/workload/run.js";
-import { hangMs } from "../hang.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
 interface Listing {
@@ -38,21 +35,11 @@ describe("a migration", function () {
   const listings = () => guarded.client.table<Listing, string>(name);
   const prices = async () => (await collect(listings().scan())).map(({ doc }) => doc.price);
 
-  before(() => guarded.begin({ nodes: 1, holdVersion: true }));
-  after(() => guarded.close());
-
-  it("needs cluster version 4", async () => {
-    const { admin } = guarded.client;
-    await admin.createTable({ name, partitioning: "range", splitAt: ["b/"] });
-    for (const call of [
-      () => admin.createTable({ name: "other", schema }),
-      () => admin.alterTable({ name, schema }),
-      () => listings().updateRange(raise),
-    ])
-      await assert.rejects(call, { code: "NOT_POSSIBLE", message: /needs cluster version 4/ });
-    await admin.releaseVersion();
-    assert.ok(await until(async () => (await admin.clusterVersion()).version === protocolVersion, hangMs));
+  before(async () => {
+    await guarded.begin({ nodes: 1 });
+    await guarded.client.admin.createTable({ name, partitioning: "range", splitAt: ["b/"] });
   });
+  after(() => guarded.close());
 
   it("reports the rows that violate a new schema, and rejects further ones", async () => {
     const rows = { "a/1": 1, "a/2": 2, "b/1": "cheap", "b/2": 4 };

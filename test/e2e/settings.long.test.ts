@@ -1,12 +1,13 @@
 // Tests that start options reach the hosts of a real cluster, and that `health` reports their effect.
 
 import assert from "node:assert/strict";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { type Client, connect, type HealthReport } from "../../cluster/client/index.js";
 import { until } from "../../cluster/nats-server/until.js";
 import { startCluster } from "../../cluster/supervisor/cluster.js";
 import { decodeOptions } from "../../cluster/supervisor/options.js";
 import { Bench, faultOf, unwrap } from "../cluster/nats-server/support.js";
+import { fixturePath, run } from "../compat/releases/releases.js";
 import { hangMs } from "../hang.js";
 
 describe("the settings of a running cluster", function () {
@@ -44,8 +45,8 @@ describe("the settings of a running cluster", function () {
     }));
 
   it("keeps the objective of a cluster that began at an older version", async () => {
-    await running({ holdVersion: true }, async ({ admin }) => void (await admin.releaseVersion()));
-    await running({ lease: "2s" }, (client) =>
+    await run("tar", ["-xzf", fixturePath("0.1", "stored.tar.gz"), "--no-same-owner"], { cwd: dirname(dataDir) });
+    await running({ lease: "2s", nodes: 2, logGroups: undefined }, (client) =>
       shows(client, ({ leaseMs, nodes }) => leaseMs === 2000 && nodes[0]?.objectiveMs === 1000),
     );
   });

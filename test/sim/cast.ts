@@ -30,7 +30,7 @@ export interface Shape {
    * production.
    */
   readonly sharing?: Sharing;
-  /** Control hosts start with the cluster version held, so that a new cluster writes the formats of release 0.2. */
+  /** Control hosts start with the cluster version held, so that a new cluster stays at that of the previous release. */
   readonly holdVersion?: boolean;
   readonly snapshotEvery: number;
   readonly logRetainBytes: number;

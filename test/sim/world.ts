@@ -8,7 +8,6 @@ import type { ActorId, Request } from "../../src/base/kernel/effect.js";
 import { type Random, seededRandom } from "../../src/base/kernel/random.js";
 import { queues, streams, subjects } from "../../src/base/names/subjects.js";
 import type { Store } from "../../src/data/fragment/store.js";
-import { legacyIncarnation } from "../../src/data/legacy/processes.js";
 import { type CacheConditions, CacheCounts, SimCache } from "./cache.js";
 import type { Cast, Shape } from "./cast.js";
 import { Clock, HostClock } from "./clock.js";
@@ -120,7 +119,7 @@ export class World {
     seat.starts++;
     this.counts.starts++;
     const life = this.random.fork(`life ${seat.name} ${seat.starts}`).hex(4);
-    const incarnation = legacyIncarnation(`${seat.name}-${seat.starts}-${life}`);
+    const incarnation = `${seat.name}-${seat.starts}-${life}`;
     const host = this.hostFor(seat, incarnation);
     seat.host = host;
     this.options.trace.note(this.clock.nowMs, seat.name, "starts", () => incarnation);

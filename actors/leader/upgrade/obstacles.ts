@@ -22,16 +22,16 @@ export function runningProcesses(view: ClusterView, { readers = [] }: VersionSur
 }
 
 /**
- * Lists the processes of older releases, which prevent raising the version even by force. An older node that is down
+ * Lists the processes older than `target`, which prevent raising the version even by force. An older node that is down
  * may be on a machine that is only unreachable, and NATS cannot always keep that machine's control host from leading
  * (`cluster/runtime/lease-fence.ts`).
  */
-export function outdatedProcesses(view: ClusterView, survey: VersionSurvey): readonly string[] {
+export function outdatedProcesses(view: ClusterView, survey: VersionSurvey, target: number): readonly string[] {
   const running = runningProcesses(view, survey)
-    .filter(({ version }) => version < protocolVersion)
+    .filter(({ version }) => version < target)
     .map(({ name, version }) => `${name} runs ${releaseOf(version)}, or stopped less than a minute ago; upgrade it`);
   const unreachable = downNodes(view)
-    .filter((node) => versionOf(node) < protocolVersion)
+    .filter((node) => versionOf(node) < target)
     .map(
       (node) =>
         `node ${node.id} is down, and its machine may still run ${releaseOf(versionOf(node))}, which could corrupt ` +
@@ -44,14 +44,19 @@ function downNodes(view: ClusterView): readonly NodeView[] {
   return [...view.nodes.values()].filter(({ state }) => state === "down");
 }
 
-export function obstacles(view: ClusterView, survey: VersionSurvey, record: VersionRecord): readonly string[] {
-  if (view.clusterVersion >= protocolVersion) return [];
-  const isDecided = record.version >= protocolVersion;
-  if (isDecided && record.forced) return outdatedProcesses(view, survey);
+export function obstacles(
+  view: ClusterView,
+  survey: VersionSurvey,
+  record: VersionRecord,
+  target: number,
+): readonly string[] {
+  if (view.clusterVersion >= target) return [];
+  const isDecided = record.version >= target;
+  if (isDecided && record.forced) return outdatedProcesses(view, survey, target);
   // A node that is down blocks the upgrade whichever release it last ran, because it may be being rolled back.
-  const down = isDecided ? [] : downNodes(view).filter((node) => versionOf(node) >= protocolVersion);
+  const down = isDecided ? [] : downNodes(view).filter((node) => versionOf(node) >= target);
   return [
-    ...outdatedProcesses(view, survey),
+    ...outdatedProcesses(view, survey, target),
     ...down.map(({ id }) => `node ${id} is down; start it with ${releaseOf(protocolVersion)}, or remove it`),
     ...(survey.readers === undefined ? [unlisted] : []),
     ...unreadableSettings(view),

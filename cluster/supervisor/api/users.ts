@@ -82,7 +82,7 @@ function managed(logins: Logins, access: EngineAccess): UserAdmin {
     async addUser({ pass: newPass = generatePassword(), ...request }, timeoutMs) {
       const step: Change["step"] = (directory, given) =>
         withUser(directory, { ...request, hash: hashOf(newPass), sinceMs: given.nowMs, rotatedMs: given.nowMs }, given);
-      const stored = await logins.change({ step, timeoutMs, newPass, needsSeats: true });
+      const stored = await logins.change({ step, timeoutMs, needsSeats: true });
       return stored.ok ? loginOf(request.user, newPass) : stored;
     },
     async removeUser({ user }, timeoutMs, by) {
@@ -92,7 +92,7 @@ function managed(logins: Logins, access: EngineAccess): UserAdmin {
       return stored.ok ? ok({ removed: true }) : stored;
     },
     async rotateUser({ user, pass: newPass = generatePassword() }, timeoutMs, by) {
-      const stored = await changeUser(user, by, { timeoutMs, newPass }, (directory, known, nowMs) =>
+      const stored = await changeUser(user, by, { timeoutMs }, (directory, known, nowMs) =>
         withPassword(directory, known, hashOf(newPass), nowMs),
       );
       return stored.ok ? loginOf(user, newPass) : stored;
@@ -105,7 +105,6 @@ function managed(logins: Logins, access: EngineAccess): UserAdmin {
       return ok(revision === unless ? { revision } : { revision, ...saved });
     },
     async importLogins(saved, timeoutMs, by) {
-      if (!logins.isUpgraded) return notUpgraded;
       let skipped: readonly Skipped[] = [];
       let replaced: readonly User[] = [];
       const step: Change["step"] = (directory, given) => {

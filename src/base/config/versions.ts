@@ -1,9 +1,14 @@
 // Protocol versions, and the version that each feature requires. Protocol version n was introduced by release 0.n.
 // - The cluster version is stored in the ledger and never decreases. Nothing that needs a later version is stored.
+// - Below `minClusterVersion`, no replica is opened and no query is served. The leader records only what the raise needs:
+//   which nodes run, and the new epochs of restarted primaries. So nothing writes the formats of earlier versions.
 // - Processes learn of a raise at different times, so decoders accept every format regardless of the cluster version.
 
 /** The version that this build implements. */
 export const protocolVersion = 5;
+
+/** The lowest cluster version at which this build serves: that of the previous release, which may run beside it. */
+export const minClusterVersion = 4;
 
 /** The version of a ledger that records none, as written by releases 0.1 and 0.2. */
 export const baseClusterVersion = 2;
@@ -134,6 +139,16 @@ export type Feature = keyof typeof featureVersions;
 /** A cluster view, or a shard's assignment. */
 export interface Versioned {
   readonly clusterVersion?: number | undefined;
+}
+
+/** Whether the cluster version must be raised before anything is served. */
+export function awaitsRaise({ clusterVersion }: { readonly clusterVersion: number }): boolean {
+  return clusterVersion < minClusterVersion;
+}
+
+/** Why nothing is served at `clusterVersion`. */
+export function notRaisedMessage(clusterVersion: number): string {
+  return `the cluster version is ${clusterVersion}, and Foreshard ${releaseOf(protocolVersion)} needs ${minClusterVersion} or higher`;
 }
 
 /** Whether the cluster version allows a feature. A view that is not loaded yet counts as the base version. */

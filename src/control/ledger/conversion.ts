@@ -100,7 +100,7 @@ export function unreadableSettings({ unreadable, tables }: ClusterView): readonl
   const remedy = "`foreshard upgrade release --force` discards them, after which they can be created again";
   const names = [...unreadable.table].map((id) => tables.get(id)?.name);
   return [
-    ...names.map((name) => `table ${name} is closed because its index definitions cannot be decoded; ${remedy}`),
-    ...(unreadable.quota.size === 0 ? [] : [`some quotas cannot be decoded and are not enforced; ${remedy}`]),
+    ...names.map((name) => `the index definitions of table ${name} cannot be decoded; ${remedy}`),
+    ...(unreadable.quota.size === 0 ? [] : [`some quotas cannot be decoded; ${remedy}`]),
   ];
 }

@@ -1,7 +1,7 @@
 // Protocol versions of the nodes in a cluster view. During an upgrade they can be above the cluster version, and the
 // base cluster version also admits nodes of release 0.1.
 
-import { type Feature, featureVersions, releaseOf, supports } from "../../base/config/versions.js";
+import { type Feature, featureVersions, notRaisedMessage, releaseOf, supports } from "../../base/config/versions.js";
 import { type Fault, fail, fault } from "../../base/kernel/fault.js";
 import { versionOfIncarnation } from "../../data/legacy/processes.js";
 import type { ClusterView, NodeView } from "./view.js";
@@ -14,6 +14,11 @@ export function versionOf({ protocolVersion, incarnation }: Process): number {
 
 export function nodeSupports(node: Process, feature: Feature): boolean {
   return versionOf(node) >= featureVersions[feature];
+}
+
+/** The rejection of a request that arrives before the cluster version has been raised far enough. */
+export function notRaised({ clusterVersion }: ClusterView): Fault {
+  return fault("UNAVAILABLE", `${notRaisedMessage(clusterVersion)}; see: foreshard upgrade status`);
 }
 
 /** The rejection of `what` if the cluster version is too low for the feature. */

@@ -1,13 +1,9 @@
-// Recognises processes of releases 0.1 and 0.2, which report no protocol version, and presents newer ones to them.
+// Recognises processes of releases 0.1 and 0.2, which report no protocol version, and tells them why they cannot start.
 
 import { releaseOf } from "../../base/config/versions.js";
 
-/** Release 0.2 appends this to its hexadecimal process ids, and treats nodes without it as 0.1. */
+/** Release 0.2 appends this to its hexadecimal process ids. */
 const suffix = "sv";
-
-export function legacyIncarnation(incarnation: string): string {
-  return incarnation + suffix;
-}
 
 export function versionOfIncarnation(incarnation: string): number {
   return incarnation.endsWith(suffix) ? 2 : 1;

@@ -5,8 +5,8 @@ import { subjects } from "../../../src/base/names/subjects.js";
 import { cluster } from "./measured-cluster.js";
 import { createTable, Sim } from "./world.js";
 
-function stage(answerMs: number, holdVersion = false) {
-  const sim = new Sim({ holdVersion });
+function stage(answerMs: number) {
+  const sim = new Sim();
   sim.startMember("c1");
   sim.answerMs = answerMs;
   for (const id of ["n1", "n2", "n3"]) sim.startNode(id).odd.set(0, { bytes: 1e8 });
@@ -52,12 +52,6 @@ describe("warming before a handover", () => {
     from.alive = false;
     sim.hostDied(from.id, from.incarnation);
     assert.ok(untilHandover() < 100);
-  });
-
-  it("is not requested before the cluster version is raised", () => {
-    const { sim, follower, moveTo, untilHandover } = stage(2500, true);
-    moveTo(follower);
-    assert.deepEqual([untilHandover(), sim.asked], [0, []]);
   });
 
   it("lets a leader-only move be cancelled, or completed by the next leader", () => {

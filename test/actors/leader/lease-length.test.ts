@@ -22,16 +22,6 @@ describe("the length of node leases", () => {
     assert.equal(stored.ok && stored.value.leaseMs, 8000);
   });
 
-  it("stays at the default while an older release may become leader", () => {
-    const sim = new Sim();
-    sim.startMember("c1", true, 8000);
-    const node = sim.startNode("n1");
-    sim.pass(10_000);
-    assert.deepEqual([node.answer?.leaseMs, sim.view().leaseMs], [timing.nodeLeaseMs, undefined]);
-    assert.ok("done" in sim.admin({ kind: "releaseVersion", force: true }));
-    sim.until("a long lease", () => node.answer?.leaseMs === 8000);
-  });
-
   for (const seed of [1, 2, 3])
     it(`is safe while leaders with different settings replace each other (seed ${seed})`, () => {
       const [sim, random] = [new Sim({ seed }), seededRandom(seed)];

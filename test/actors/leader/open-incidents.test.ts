@@ -8,8 +8,8 @@ import { createTable, Sim } from "./world.js";
 
 const stallMs = stalledAfterMs.copyStalled + 3000;
 
-function cluster({ fragments = 1, holdVersion = false } = {}) {
-  const sim = new Sim({ holdVersion });
+function cluster({ fragments = 1 } = {}) {
+  const sim = new Sim();
   sim.startMember("c1");
   const [n1, n2] = [sim.startNode("n1"), sim.startNode("n2")];
   sim.pass(3000);
@@ -87,12 +87,6 @@ describe("leader: open incidents", () => {
     assert.equal(openAfter(stallMs + 8000).length, maxOpenStallsPerKind);
     assert.ok("done" in sim.admin({ kind: "dropTable", name: "users" }));
     assert.deepEqual(openAfter(8000), []);
-  });
-
-  it("are not written while an older release may read the ledger", () => {
-    const { copying, openAfter } = cluster({ holdVersion: true });
-    copying(0);
-    assert.deepEqual(openAfter(stallMs), []);
   });
 
   it("report an index build that does not advance", () => {

@@ -5,7 +5,7 @@ import { concurrentMovesAt, concurrentMovesOf } from "../../../actors/leader/mov
 import { whenWarm } from "../../../actors/leader/scaling/warm-up.js";
 import { hasCopiedSince } from "../../../actors/node/copying.js";
 import { cluster } from "./measured-cluster.js";
-import { Sim } from "./world.js";
+import type { Sim } from "./world.js";
 
 const scaling = { leastNodes: 3, mostNodes: 6, horizonMs: 12_000 };
 const heldBy = (sim: Sim, node: string): number => sim.view().held.get(node)?.size ?? 0;
@@ -164,15 +164,6 @@ describe("the target of reactive scaling", () => {
     const nodesAt = (given: object) =>
       cluster(3, { mode: "reactive", scaling: { ...scaling, ...given } }).run(12, { work: 140 }).scaling?.nodes;
     assert.deepEqual([nodesAt({}), nodesAt({ targetShare: 0.45 })], [3, 5]);
-  });
-
-  it("cannot be set while release 0.2 may have to read the policy", () => {
-    const sim = new Sim({ holdVersion: true });
-    sim.startMember("c1");
-    sim.startNode("n1");
-    sim.until("a node", () => sim.view().nodes.size === 1);
-    const answer = sim.admin({ kind: "setPolicy", change: { scaling: { ...scaling, targetShare: 0.5 } }, by: "ada" });
-    assert.match(JSON.stringify(answer), /NOT_POSSIBLE.*needs cluster version 3/);
   });
 });
 

@@ -238,7 +238,7 @@ describe("the leader's autoscaling", () => {
       assert.ok([...sim.view().nodes.values()].every(({ draining }) => !draining));
     });
 
-  it("accepts an overload budget only with autoscaling and cluster version 4", () => {
+  it("accepts an overload budget only with autoscaling", () => {
     const set = (sim: Sim, scaling: object): string =>
       JSON.stringify(
         sim.admin({ kind: "setPolicy", change: { scaling: { overloadBudget: 0.01, ...scaling } }, by: "ada" }),
@@ -246,11 +246,6 @@ describe("the leader's autoscaling", () => {
     const { sim } = cluster(2);
     assert.match(set(sim, {}), /needs autoscaling/);
     assert.match(set(sim, { mostNodes: 4 }), /done/);
-    const held = new Sim({ holdVersion: true });
-    held.startMember("c1");
-    held.startNode("n1");
-    held.until("a node", () => held.view().nodes.size === 1);
-    assert.match(set(held, { mostNodes: 4 }), /needs cluster version 4/);
   });
 
   it("keeps the previous leader's target", () => {

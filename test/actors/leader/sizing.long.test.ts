@@ -136,20 +136,15 @@ describe("the size of fragments", function () {
     assert.ok(sizes.length === 2 && sizes.every((bytes) => bytes > 70_000 && bytes < 80_000), `${sizes}`);
   });
 
-  const disabled: Readonly<Record<string, Partial<Shape>>> = {
-    "while the cluster version is held": { holdVersion: true },
-    "if the limit is off": { leaderSettings: () => ({ fragmentBytes: 0 }) },
-  };
-  for (const [when, shape] of Object.entries(disabled))
-    it(`is left alone ${when}`, () => {
-      cluster = new SizedCluster({ fragments: 1 }, shape);
-      cluster.write(times(30, String), 5000);
-      cluster.pass(10_000);
-      assert.deepEqual(
-        cluster.sizes.map((bytes) => bytes > fragmentBytes),
-        [true],
-      );
-    });
+  it("is left alone if the limit is off", () => {
+    cluster = new SizedCluster({ fragments: 1 }, { leaderSettings: () => ({ fragmentBytes: 0 }) });
+    cluster.write(times(30, String), 5000);
+    cluster.pass(10_000);
+    assert.deepEqual(
+      cluster.sizes.map((bytes) => bytes > fragmentBytes),
+      [true],
+    );
+  });
 
   const startMs = Date.UTC(2026, 11, 31, 23, 59);
   const growingKeys: Readonly<Record<string, (row: number) => KeyValue>> = {

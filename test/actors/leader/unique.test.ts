@@ -8,16 +8,11 @@ import { createTable, Sim } from "./world.js";
 
 const index = { kind: "createIndex", table: "users", name: "by-mail", fields: ["mail"], unique: "table" } as const;
 
-function cluster(isNew: readonly boolean[]): Sim {
-  const sim = new Sim({ holdVersion: isNew.includes(false) });
+function cluster(): Sim {
+  const sim = new Sim();
   sim.startMember("c1");
-  isNew.forEach((is, at) => {
-    sim.startNode(`n${at + 1}`, is ? {} : { oldVersion: 1 });
-  });
-  sim.until(
-    "all nodes",
-    () => [...sim.view().nodes.values()].filter(({ state }) => state === "up").length === isNew.length,
-  );
+  for (const id of ["n1", "n2", "n3"]) sim.startNode(id);
+  sim.until("all nodes", () => [...sim.view().nodes.values()].filter(({ state }) => state === "up").length === 3);
   assert.ok("done" in sim.admin(createTable("users", 4, 2)));
   sim.until("the table serves", () => [...sim.view().fragments.values()].every((f) => f.activatedEpoch === f.epoch));
   return sim;
@@ -34,16 +29,8 @@ function report(sim: Sim, status: (fragment: number, node: string) => object): v
 }
 
 describe("leader: indexes that are unique over many fragments", () => {
-  it("are refused while a node of an earlier version is there", () => {
-    const sim = cluster([true, false, true]);
-    const answer = sim.admin(index);
-    assert.ok("fault" in answer && answer.fault.code === "NOT_POSSIBLE");
-    assert.match(answer.fault.message, /node n2 runs an earlier version.*upgrade all nodes first/);
-    assert.deepEqual(tables(sim), ["users"]);
-  });
-
   it("are not enforced during a split, when a primary may have validated only one half", () => {
-    const sim = cluster([true, true, true]);
+    const sim = cluster();
     const [fragment = 0] = sim.view().fragments.keys();
     assert.ok("done" in sim.admin(index));
     assert.ok("done" in sim.admin({ kind: "splitFragment", table: "users", fragment, by: "test" }));
@@ -53,7 +40,7 @@ describe("leader: indexes that are unique over many fragments", () => {
   });
 
   it("never reuse the name of a dropped table of values", () => {
-    const sim = cluster([true, true, true]);
+    const sim = cluster();
     assert.ok("done" in sim.admin(index));
     const dropped = indexIn(sim)?.values;
     assert.ok("done" in sim.admin({ kind: "dropIndex", table: "users", name: "by-mail" }));
@@ -62,7 +49,7 @@ describe("leader: indexes that are unique over many fragments", () => {
   });
 
   it("are not announced as complete to libraries of 0.2, which would look up nulls in them", () => {
-    const sim = cluster([true, true, true]);
+    const sim = cluster();
     assert.ok("done" in sim.admin(index));
     report(sim, () => ({ indexes: [{ index: 1, isWhole: true, rows: 0 }] }));
     sim.until("the index holds", () => indexIn(sim)?.enforced === true);
@@ -72,7 +59,7 @@ describe("leader: indexes that are unique over many fragments", () => {
   });
 
   it("are enforced once each primary confirms in its own epoch, and are dropped with their value table", () => {
-    const sim = cluster([true, true, true]);
+    const sim = cluster();
     assert.ok("done" in sim.admin(index));
     assert.deepEqual(tables(sim), ["users", "users--by-mail"]);
     assert.equal(sim.view().tables.get(sim.view().tableIds.get("users--by-mail") ?? -1)?.valuesOf, "users");
@@ -96,7 +83,7 @@ describe("leader: indexes that are unique over many fragments", () => {
 
 describe("leader: an index that is unique within one fragment", () => {
   it("makes a copy-on-write move copy the rows first", () => {
-    const sim = cluster([true, true, true]);
+    const sim = cluster();
     assert.ok("done" in sim.admin(createTable("one", 1, 1)));
     assert.ok("done" in sim.admin({ ...index, table: "one" }));
     sim.pass(2000);

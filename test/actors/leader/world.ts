@@ -25,7 +25,6 @@ import type { LedgerEvent, LedgerRecord } from "../../../src/control/ledger/even
 import { emptyView, fold } from "../../../src/control/ledger/fold.js";
 import { decodeLedgerRecord } from "../../../src/control/ledger/record.js";
 import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
-import { legacyIncarnation } from "../../../src/data/legacy/processes.js";
 import type { NodeCapacity } from "../../../src/prediction/load/capacity.js";
 import { testHash } from "../../hash.js";
 
@@ -456,8 +455,8 @@ export interface NodeShape {
   bootCount: number;
   zone: string;
   weight: number;
-  /** Set for a node of release 0.1 or 0.2. */
-  oldVersion?: 1 | 2;
+  /** The protocol version of a node of an earlier release. */
+  oldVersion?: 2 | 3 | 4;
 }
 
 /**
@@ -496,8 +495,8 @@ export class ScriptedNode {
     readonly shape: NodeShape,
     start: number,
   ) {
-    const incarnation = `${id}-${start}`;
-    this.incarnation = shape.oldVersion === 2 ? legacyIncarnation(incarnation) : incarnation;
+    // Release 0.2 reports no version, and is recognised by this suffix.
+    this.incarnation = `${id}-${start}${shape.oldVersion === 2 ? "sv" : ""}`;
   }
 
   holdsLease(): boolean {
@@ -542,7 +541,7 @@ export class ScriptedNode {
       kind: "heartbeat",
       node: this.id,
       incarnation: this.incarnation,
-      ...(this.shape.oldVersion === undefined && { protocolVersion }),
+      ...(this.shape.oldVersion !== 2 && { protocolVersion: this.shape.oldVersion ?? protocolVersion }),
       zone,
       weight,
       storeId,

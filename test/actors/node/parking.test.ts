@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { createNode, type NodeMessage } from "../../../actors/node.js";
 import type { Heartbeat } from "../../../src/api/protocol/control.js";
 import { defaultTiming, limits } from "../../../src/base/config/limits.js";
+import { minClusterVersion } from "../../../src/base/config/versions.js";
 import { emptyBytes, toHex } from "../../../src/base/kernel/bytes.js";
 import type { Actor, Effect, Effects } from "../../../src/base/kernel/effect.js";
 import { seededRandom } from "../../../src/base/kernel/random.js";
@@ -42,12 +43,12 @@ const replicas = [{ fragment: 0, node: "n1" }];
 const drain: LedgerEvent = { kind: "nodeDraining", node: "n1", draining: true, by: "test" };
 const removal: LedgerEvent = { kind: "replicasRemoved", replicas, cause: "move" };
 
-function ledger(createdMs: number, clusterVersion: number): LedgerEvent[] {
+function ledger(createdMs: number): LedgerEvent[] {
   const table = { id: 1, name: "t", partitioning: "hash", key: { partition: "string" }, replicas: 2 } as const;
   return [
     { kind: "leaderElected", term: 1, member: "c1" },
     { kind: "clusterCreated", logGroups: 1, partitions: 1, createdMs },
-    ...(clusterVersion > 2 ? [{ kind: "clusterVersionRaised", version: clusterVersion } as const] : []),
+    { kind: "clusterVersionRaised", version: minClusterVersion },
     ...["n1", "n2"].flatMap((node): LedgerEvent[] => [
       { kind: "nodeJoined", node, zone: "z", weight: 1, storeId: "s", bootCount: 1 },
       { kind: "nodeUp", node, incarnation: "i", bootCount: 1 },
@@ -107,9 +108,9 @@ class Process {
   }
 }
 
-function holding({ parkedHours = 10, clusterVersion = 3 } = {}): Process {
+function holding({ parkedHours = 10 } = {}): Process {
   const n1 = new Process(new Disk(), parkedHours);
-  n1.fold(...ledger(5, clusterVersion));
+  n1.fold(...ledger(5));
   const replica = { ...emptyReplica(0, prefix, everything), lsn: 9, rows: 1 };
   n1.disk.commit({ writes: [metadataWrite(replica), { key: row, value: rowValue(1, Uint8Array.of(0x80)) }] });
   return n1;
@@ -156,18 +157,17 @@ describe("parked rows", () => {
     assert.deepEqual([fragments, statuses, readReplica(n1.disk, 0)], [[0], [], undefined]);
   });
 
-  it("are not kept without retention, in cluster version 2, or after other moves in version 3", () => {
-    const [moved, disabled, old] = [holding(), holding({ parkedHours: 0 }), holding({ clusterVersion: 2 })];
-    moved.fold(removal);
-    for (const n1 of [disabled, old]) n1.fold(drain, removal);
-    assert.deepEqual([moved.hasRow, disabled.hasRow, old.hasRow], [false, false, false]);
+  it("are not kept without retention", () => {
+    const n1 = holding({ parkedHours: 0 });
+    n1.fold(drain, removal);
+    assert.equal(n1.hasRow, false);
   });
 
-  it("stay after any removal from cluster version 4, and keep their log position through a restart", () => {
-    const first = holding({ clusterVersion: 4 });
+  it("stay after any removal, and keep their log position through a restart", () => {
+    const first = holding();
     first.fold(removal);
     const n1 = new Process(first.disk);
-    n1.fold(...ledger(5, 4));
+    n1.fold(...ledger(5));
     n1.fold(removal);
     n1.fold({ kind: "replicasAdded", replicas, cause: "move" });
     assert.deepEqual([n1.hasRow, readReplica(n1.disk, 0)?.baselines.map(({ lsn }) => lsn)], [true, [9]]);
@@ -226,7 +226,7 @@ describe("parked rows", () => {
 
   it("of another cluster are deleted with an incident, and the node joins", () => {
     const n1 = new Process(parked().disk);
-    n1.fold(...ledger(6, 3));
+    n1.fold(...ledger(6));
     assert.match(n1.incidents().join("\n"), /^parkedDiscarded: the disk of n1 belongs to another cluster.*$/);
     assert.deepEqual([n1.hasRow, n1.spawned], [false, 1]);
   });
@@ -235,13 +235,13 @@ describe("parked rows", () => {
     const n1 = new Process(parked().disk);
     n1.wallMs = 10 * hourMs;
     n1.heartbeat();
-    n1.fold(...ledger(6, 3));
+    n1.fold(...ledger(6));
     assert.deepEqual([n1.hasRow, n1.spawned], [false, 1]);
   });
 
   it("differ from the replicas of another cluster, which are reported once and kept", () => {
     const n1 = new Process(holding().disk);
-    n1.fold(...ledger(6, 3));
+    n1.fold(...ledger(6));
     n1.fold(drain);
     assert.match(n1.incidents().join("\n"), /^storeForeign: .*$/);
     assert.deepEqual([n1.hasRow, n1.spawned], [true, 0]);

@@ -10,8 +10,8 @@ describe("heartbeats of an idle node", () => {
   let sent: Readonly<Record<string, unknown>>[];
   const renewals = (): number => sent.filter(({ kind }) => kind === "renewal").length;
 
-  function start(holdVersion: boolean): void {
-    cluster = new SmallCluster({ holdVersion, verify: defaultVerifyRate });
+  function start(): void {
+    cluster = new SmallCluster({ verify: defaultVerifyRate });
     cluster.createTable("t", []);
     cluster.put("t", "a", 1);
     cluster.pass(5000);
@@ -25,14 +25,14 @@ describe("heartbeats of an idle node", () => {
   afterEach(() => cluster.close());
 
   it("are mostly renewals, which keep its lease", () => {
-    start(false);
+    start();
     assert.ok(renewals() >= 0.75 * sent.length && sent.length - renewals() >= 1, `${renewals()} of ${sent.length}`);
     assert.deepEqual(cluster.get("t", "a"), { n: 1 });
     assert.deepEqual(cluster.incidents(), []);
   });
 
   it("are half as frequent as those of a node with requests, as are the leader's renewals", () => {
-    start(false);
+    start();
     const countWithin = (work: () => void): readonly number[] => {
       const counts = { heartbeats: 0, leases: 0 };
       cluster.onEffect = (host, effect) => {
@@ -58,7 +58,7 @@ describe("heartbeats of an idle node", () => {
   });
 
   it("are repeated within the lease if a reply is lost", () => {
-    start(false);
+    start();
     let replies = 0;
     cluster.onMessage = (host, message) => {
       const { kind, outcome } = fieldsOf(message);
@@ -95,17 +95,11 @@ describe("heartbeats of an idle node", () => {
   });
 
   it("report a change without delay", () => {
-    start(false);
+    start();
     cluster.until("a full heartbeat", () => sent.at(-1)?.kind === "heartbeat");
     sent = [];
     cluster.space.set("n1", "full");
     cluster.until("the next one", () => sent.length > 0);
     assert.equal(sent[0]?.diskFull, true);
-  });
-
-  it("are complete while the leader may be of release 0.2", () => {
-    start(true);
-    assert.ok(sent.length > 0);
-    assert.equal(renewals(), 0);
   });
 });

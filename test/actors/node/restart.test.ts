@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createNode, type NodeConfig, type NodeMessage } from "../../../actors/node.js";
 import { defaultTiming } from "../../../src/base/config/limits.js";
+import { minClusterVersion } from "../../../src/base/config/versions.js";
 import type { Actor, Effect, Effects } from "../../../src/base/kernel/effect.js";
 import { seededRandom } from "../../../src/base/kernel/random.js";
 import { streams, subjects } from "../../../src/base/names/subjects.js";
@@ -36,6 +37,7 @@ const ledger: readonly (readonly LedgerEvent[])[] = [
   [
     { kind: "leaderElected", term: 1, member: "c1" },
     { kind: "clusterCreated", logGroups: 1, partitions: 1, createdMs: 5 },
+    { kind: "clusterVersionRaised", version: minClusterVersion },
   ],
   [{ kind: "nodeJoined", node: "n1", zone: "z", weight: 1, storeId: "s", bootCount: 1 }],
   [{ kind: "nodeUp", node: "n1", incarnation: "i", bootCount: 1 }],

@@ -1,18 +1,17 @@
-// When a node uses shared log subjects, and how it scrubs them.
+// Which shared log subjects a node follows, and how it scrubs them.
 
 import assert from "node:assert/strict";
 import { scrubTimer } from "../../../actors/node/scrub.js";
 import { subscriptionsTimer } from "../../../actors/node/subscriptions.js";
 import { createNode, type NodeMessage } from "../../../actors/node.js";
-import type { ShardMessage } from "../../../actors/shard/state.js";
 import { decodeHeartbeat } from "../../../src/api/protocol/control.js";
 import { defaultTiming } from "../../../src/base/config/limits.js";
-import type { Effect, Effects } from "../../../src/base/kernel/effect.js";
+import { minClusterVersion } from "../../../src/base/config/versions.js";
+import type { Effects } from "../../../src/base/kernel/effect.js";
 import { seededRandom } from "../../../src/base/kernel/random.js";
 import { streams, subjects } from "../../../src/base/names/subjects.js";
 import type { LedgerEvent } from "../../../src/control/ledger/event.js";
 import { encodeLedgerRecord } from "../../../src/control/ledger/record.js";
-import { legacyIncarnation } from "../../../src/data/legacy/processes.js";
 import { encodeShared } from "../../../src/replication/log/shared-message.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
@@ -21,15 +20,14 @@ import { FakeLog } from "../shard/replica-world.js";
 const disk = { zone: "z", weight: 1, storeId: "s", bootCount: 1 };
 const joins = (node: string, incarnation: string): LedgerEvent[] => [
   { kind: "nodeJoined", node, ...disk },
-  { kind: "nodeUp", node, incarnation, bootCount: 1 },
+  { kind: "nodeUp", node, incarnation, bootCount: 1, protocolVersion: minClusterVersion },
 ];
-const down = (node: string, incarnation: string): LedgerEvent => ({ kind: "nodeDown", node, incarnation, atMs: 0 });
 
 /** `n1` and `n2` hold one fragment. */
 function nodeOver(log: FakeLog) {
   const config = {
     id: "n1",
-    incarnation: legacyIncarnation("0"),
+    incarnation: "0",
     ...disk,
     partitions: 1,
     logGroups: 1,
@@ -42,31 +40,23 @@ function nodeOver(log: FakeLog) {
       const from = effect.log.stream === streams.log(0) ? log : new FakeLog();
       return send({ kind: "logRead", ticket: effect.ticket, outcome: from.read(effect.at, effect.seq) });
     });
-  let seq = 0;
-  let mayShare: boolean | undefined;
-  const effects: Effect[] = [];
-  const mayShareAfter = (...events: LedgerEvent[]): boolean | undefined => {
-    const bytes = encodeLedgerRecord({ term: 1, member: "c1", nonce: `${++seq}`, events });
+  const follow = (...events: LedgerEvent[]): Effects => {
+    const bytes = encodeLedgerRecord({ term: 1, member: "c1", nonce: "1", events });
     const place = { stream: streams.ledger(0), subject: subjects.ledger(0), pending: 0 };
-    for (const effect of send({ kind: "followed", ...place, record: { seq, bytes, timeMs: 0 } })) {
-      effects.push(effect);
-      const told = effect.kind === "tell" ? (effect.message as ShardMessage) : undefined;
-      if (told?.kind === "assign") mayShare = told.assignment.mayShare;
-    }
-    return mayShare;
+    return send({ kind: "followed", ...place, record: { seq: 1, bytes, timeMs: 0 } });
   };
   send({ kind: "start" });
-  mayShareAfter(
+  const effects = follow(
     { kind: "clusterCreated", logGroups: 1, partitions: 1, createdMs: 5 },
-    ...["n1", "n2"].flatMap((id) => joins(id, legacyIncarnation("0"))),
+    { kind: "clusterVersionRaised", version: minClusterVersion },
+    ...["n1", "n2"].flatMap((id) => joins(id, "0")),
     {
       kind: "tableCreated",
       table: { id: 1, name: "t", partitioning: "range", key: { partition: "string" }, replicas: 2 },
       fragments: [{ id: 16, from: new Uint8Array(0), to: undefined, group: 0, replicas: ["n1", "n2"] }],
     },
   );
-  assert.equal(mayShare, true);
-  return { send, mayShareAfter, effects };
+  return { send, effects };
 }
 
 /** Scrubs messages whose predecessors have the given sequences. */
@@ -82,26 +72,16 @@ function scrubbed(previous: readonly number[], damage: (log: FakeLog) => void = 
 }
 
 describe("node: shared subjects", () => {
-  it("are not used while a node of an earlier version is up, or holds the fragment", () => {
-    const { mayShareAfter } = nodeOver(new FakeLog());
-    assert.equal(mayShareAfter(...joins("n3", "0a")), false);
-    assert.equal(mayShareAfter(down("n3", "0a")), true);
-    assert.equal(mayShareAfter(...joins("n2", "1"), down("n2", "1")), false);
-    assert.equal(mayShareAfter(...joins("n2", legacyIncarnation("2"))), true);
-  });
-
-  it("are all delivered until cluster version 3, and then only those of the node's replicas", () => {
-    const { send, mayShareAfter, effects } = nodeOver(new FakeLog());
+  it("are delivered only for the node's replicas", () => {
+    const { send, effects } = nodeOver(new FakeLog());
     const subscriptions = () =>
-      [...effects.splice(0), ...send({ kind: "woke", name: subscriptionsTimer })].flatMap((effect) =>
+      [...effects, ...send({ kind: "woke", name: subscriptionsTimer })].flatMap((effect) =>
         (effect.kind === "follow" || effect.kind === "refilter") && effect.stream === streams.log(0)
           ? [[effect.kind, effect.subjects?.length]]
           : [],
       );
-    assert.deepEqual(subscriptions(), [["follow", undefined]]);
-    mayShareAfter({ kind: "clusterVersionRaised", version: 3 });
     // The fragment's own subject, and a shared one for each of its two nodes.
-    assert.deepEqual(subscriptions(), [["refilter", 3]]);
+    assert.deepEqual(subscriptions(), [["follow", 3]]);
   });
 
   it("are scrubbed: a missing and a damaged message are reported, a trimmed head is not", () => {

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { createNode, type NodeMessage } from "../../../actors/node.js";
 import { decodeExecReply, encodeExec } from "../../../src/api/protocol/exec-codec.js";
 import { defaultTiming } from "../../../src/base/config/limits.js";
+import { minClusterVersion } from "../../../src/base/config/versions.js";
 import { seededRandom } from "../../../src/base/kernel/random.js";
 import { streams, subjects } from "../../../src/base/names/subjects.js";
 import { encodeLedgerRecord } from "../../../src/control/ledger/record.js";
-import { quotaEvents } from "../../../src/data/legacy/ledger-texts.js";
 import type { Op } from "../../../src/data/query/exec.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
@@ -24,13 +24,19 @@ function throttledBy(limit: "rate quota" | "capacity limit"): (...ops: Op[]) => 
   const read = send({ kind: "start" }).find((effect) => effect.kind === "readLog");
   assert.ok(read?.kind === "readLog");
   send({ kind: "logRead", ticket: read.ticket, outcome: { kind: "none" } });
-  const quota = limit === "rate quota" ? quotaEvents(new Map(), "acme", { group: "acme", perSecond: 1, keys: [] }) : [];
+  const quota =
+    limit === "rate quota" ? [{ kind: "quotaSet", quota: { group: "acme", perSecond: 1, keys: [] } } as const] : [];
   const leader = { term: 1, member: "c1" };
   const created = { kind: "clusterCreated", logGroups: 1, partitions: 1, createdMs: 5 } as const;
   const bytes = encodeLedgerRecord({
     ...leader,
     nonce: "1",
-    events: [{ kind: "leaderElected", ...leader }, created, ...quota],
+    events: [
+      { kind: "leaderElected", ...leader },
+      created,
+      { kind: "clusterVersionRaised", version: minClusterVersion },
+      ...quota,
+    ],
   });
   const record = { seq: 1, bytes, timeMs: 0 };
   send({ kind: "followed", stream: streams.ledger(0), subject: subjects.ledger(0), record, pending: 0 });

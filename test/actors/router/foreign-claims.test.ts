@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { sameBytes } from "../../../src/base/kernel/bytes.js";
-import { settingsEvents } from "../../../src/data/legacy/ledger-texts.js";
 import { claimChangesOf, claimChangesRequired, valueDocument, valueKeySchema } from "../../../src/data/query/claims.js";
 import { encodeDocument } from "../../../src/data/query/document.js";
 import type { Op, OpResult } from "../../../src/data/query/exec.js";
@@ -28,11 +27,8 @@ describe("router: a row whose unique value is entered for another row", () => {
   it("can be deleted", () => {
     const world = new ScriptedWorld().begin();
     world.table({ name: "users" });
-    world.table({ name: "v", key: valueKeySchema });
-    world.append(
-      ...settingsEvents(new Map(), 1, { nextIndex: 2, indexes: [index] }),
-      ...settingsEvents(new Map(), 2, { nextIndex: 1, valuesOf: "users" }),
-    );
+    world.table({ name: "v", key: valueKeySchema, valuesOf: "users" });
+    world.append({ kind: "indexCreated", table: 1, index });
     const id = world.ask("foreshard.query._cluster.transact", { ops: [{ table: "users", op: "delete", key: "zoe" }] });
     world.serveAll(serve);
     assert.deepEqual(world.body(id), { committed: true });

@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
 import { decodeExec } from "../../../src/api/protocol/exec-codec.js";
 import { type Fields, isFields } from "../../../src/base/kernel/fields.js";
-import { subjects } from "../../../src/base/names/subjects.js";
-import { realCast } from "../../sim/actors.js";
-import { hash } from "./scripted-world.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
+import type { LedgerEvent } from "../../../src/control/ledger/event.js";
+import { tableNamed } from "../../../src/control/ledger/lookup.js";
+import { encodeLedgerRecord } from "../../../src/control/ledger/record.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 describe("unique indexes", function () {
@@ -16,9 +17,8 @@ describe("unique indexes", function () {
   let answer: (request: Fields) => Fields | undefined;
   afterEach(() => cluster.world.close());
 
-  function start(holdVersion = false): void {
-    const cast = realCast(hash);
-    cluster = new SimulatedCluster({ ...cast, leader: (role, shape) => cast.leader(role, { ...shape, holdVersion }) });
+  function start(): void {
+    cluster = new SimulatedCluster();
     cluster.create("t", ["m"]);
     answer = () => undefined;
     const { network, clock } = cluster.world;
@@ -106,8 +106,27 @@ describe("unique indexes", function () {
     answer = () => undefined;
   }
 
+  /** Replaces the table's index by one that has the same claims, defined as an earlier release would. */
+  function startRebuild(name: string): void {
+    const view = cluster.views()[0] ?? assert.fail();
+    const table = tableNamed(view, name) ?? assert.fail();
+    const { unicode: _, ...index } = table.indexes?.[0] ?? assert.fail();
+    const events: LedgerEvent[] = [
+      { kind: "indexDropped", table: table.id, index: index.id },
+      { kind: "indexCreated", table: table.id, index: { ...index, id: index.id + 1 } },
+    ];
+    const bytes = encodeLedgerRecord({ term: view.term, member: view.leader, nonce: "", events });
+    let outcome = "";
+    const ledger = { stream: streams.ledger(0), subject: subjects.ledger(0) };
+    cluster.world.log.append("u0", ledger, bytes, view.seq, 1000, ({ kind }) => {
+      outcome = kind;
+    });
+    for (let waitedMs = 0; outcome === "" && waitedMs <= 1000; waitedMs++) cluster.pass(1);
+    assert.equal(outcome, "stored");
+  }
+
   it("keep a value that a rebuild finds in several rows taken until all have given it up", () => {
-    start(true);
+    start();
     const v = long("same");
     startWithUnclaimed("t", [
       ["a", v],
@@ -116,10 +135,13 @@ describe("unique indexes", function () {
       ["z", v],
     ]);
     const found = () => (cluster.ok("t", "scan", { filter: { v } }).rows as Fields[]).map(({ key }) => key);
-    assert.deepEqual(found(), ["a", "b", "z"]);
     const logged: string[] = [];
     cluster.world.options.trace.say = (_nowMs, line) => void logged.push(line);
-    cluster.ok("_cluster", "releaseVersion", {});
+    answer = () => failure;
+    startRebuild("t");
+    until(() => !isReady());
+    assert.deepEqual(found(), ["a", "b", "z"]);
+    answer = () => undefined;
     until(() => noteOf("indexDuplicates") !== undefined);
     assert.match(logged.join("\n"), /warn: indexDuplicate /);
     for (const key of "abyz") assert.match(String(noteOf("indexDuplicates")), new RegExp(`"${key}"`));
@@ -141,7 +163,7 @@ describe("unique indexes", function () {
   });
 
   it("resume a rebuild after a restart, and remember its duplicates", () => {
-    start(true);
+    start();
     cluster.ok("_cluster", "createTable", { name: "one", partitioning: "range", splitAt: ["m"], replicas: 1 });
     startWithUnclaimed(
       "one",
@@ -149,7 +171,7 @@ describe("unique indexes", function () {
     );
     let requests = 0;
     answer = () => (++requests > 2 ? failure : undefined);
-    cluster.ok("_cluster", "releaseVersion", {});
+    startRebuild("one");
     until(() => requests > 15);
     for (const seat of cluster.world.seatsOf("node")) cluster.world.crash(seat, "by the test");
     const repeated = new Set<string>();

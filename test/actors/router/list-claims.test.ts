@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { byteText } from "../../../src/base/kernel/bytes.js";
-import { settingsEvents } from "../../../src/data/legacy/ledger-texts.js";
 import { valueDocument, valueKeySchema } from "../../../src/data/query/claims.js";
 import { encodeDocument } from "../../../src/data/query/document.js";
 import type { Op, OpResult } from "../../../src/data/query/exec.js";
@@ -32,11 +31,8 @@ describe("router: a list member that 0.2 entered into a unique index", () => {
   it("clashes with the same value in any other shape", () => {
     const world = new ScriptedWorld().begin();
     world.table({ name: "users" });
-    world.table({ name: "v", key: valueKeySchema });
-    world.append(
-      ...settingsEvents(new Map(), 1, { nextIndex: 2, indexes: [index] }),
-      ...settingsEvents(new Map(), 2, { nextIndex: 1, valuesOf: "users" }),
-    );
+    world.table({ name: "v", key: valueKeySchema, valuesOf: "users" });
+    world.append({ kind: "indexCreated", table: 1, index });
     const insert = (doc: object): number => {
       const id = world.ask("foreshard.query._cluster.transact", {
         ops: [{ table: "users", op: "insert", key: "zoe", doc }],

@@ -1,27 +1,34 @@
-// Requests that processes of release 0.2 cannot execute safely are rejected.
+// A router on a ledger that an earlier release wrote.
 
 import assert from "node:assert/strict";
 import { incidentMeanings } from "../../../cluster/monitoring/messages/incidents.js";
+import { minClusterVersion, protocolVersion } from "../../../src/base/config/versions.js";
+import { fieldsOf } from "../../../src/base/kernel/fields.js";
 import { subjects } from "../../../src/base/names/subjects.js";
-import { legacyIncarnation } from "../../../src/data/legacy/processes.js";
-import { ScriptedWorld } from "./scripted-world.js";
+import { execOf, ScriptedWorld } from "./scripted-world.js";
 
-describe("a router beside processes of release 0.2", () => {
-  it("drops a table only with force while such a node is up", () => {
-    const world = new ScriptedWorld().begin();
-    world.table({ name: "orders" });
-    world.append({ kind: "nodeUp", node: "n2", incarnation: legacyIncarnation("2"), bootCount: 2 });
-    const drop = world.ask(subjects.cluster("dropTable"), { name: "orders" });
-    assert.equal(world.fault(drop).code, "NOT_POSSIBLE");
-    assert.match(world.fault(drop).message, /node n2 runs an earlier version \(0.2\)/);
-    world.ask(subjects.cluster("dropTable"), { name: "orders", force: true });
-    assert.deepEqual(
-      world.asks.map(({ body }) => body),
-      [{ kind: "dropTable", name: "orders", force: true }],
-    );
-  });
+describe("a router on the ledger of an earlier release", () => {
+  for (const version of [2, 3])
+    it(`passes on only what the raise needs at cluster version ${version}`, () => {
+      const world = new ScriptedWorld().begin(version);
+      world.append({ kind: "leaderElected", term: 1, member: "c1", protocolVersion });
+      world.table({ name: "orders" });
+      const put = () => world.ask(subjects.query("orders", "put"), { key: "a", doc: {} });
+      const view = world.ask(subjects.cluster("view"), { partition: 0, seq: 0, skip: 0 });
+      for (const id of [put(), view, world.ask(subjects.cluster("createTable"), { name: "more" })]) {
+        assert.equal(world.fault(id).code, "UNAVAILABLE");
+        assert.match(world.fault(id).message, /foreshard upgrade status/);
+      }
+      world.ask(subjects.cluster("releaseVersion"), {});
+      world.ask(subjects.cluster("removeNode"), { node: "n3" });
+      const asked = world.asks.splice(0).map(({ body }) => fieldsOf(body).kind);
+      assert.deepEqual(asked, ["releaseVersion", "removeNode"]);
+      world.append({ kind: "clusterVersionRaised", version: minClusterVersion });
+      put();
+      assert.equal(execOf(world.onlyAsk).parts.length, 1);
+    });
 
-  it("lists an incident as replicaRebuilt only if such a leader has dropped its subtype", () => {
+  it("lists an incident as replicaRebuilt only if a leader of 0.2 has dropped its subtype", () => {
     const world = new ScriptedWorld().begin();
     const stored = { node: "n1", what: "replicaRebuilt", outcome: "noticed", fragments: [], note: "closed" } as const;
     world.append(
@@ -35,17 +42,10 @@ describe("a router beside processes of release 0.2", () => {
     assert.match(incidentMeanings.replicaRebuilt?.is ?? "", /release 0\.2/);
   });
 
-  it("waits for the ledger instead of reporting an empty cluster, as such a router can", () => {
+  it("waits for the ledger instead of reporting an empty cluster", () => {
     const world = new ScriptedWorld();
     const tables = world.ask(subjects.cluster("tables"), {});
     world.pass(10_000);
     assert.equal(world.fault(tables).code, "DEADLINE_EXCEEDED");
-  });
-
-  it("reports that the leader is too old", () => {
-    const world = new ScriptedWorld().begin();
-    const hold = world.ask(subjects.cluster("holdVersion"), {});
-    assert.match(world.fault(hold).message, /leader .* runs an earlier version/);
-    assert.equal(world.asks.length, 0);
   });
 });

@@ -381,16 +381,6 @@ describe("router: single rows", () => {
       keys,
     );
   });
-
-  it("rejects a cross-fragment batch while a node lacks transaction support, and names the keys", () => {
-    const world = ready();
-    world.append({ kind: "nodeUp", node: "n2", incarnation: "n2-old", bootCount: 2 });
-    const ops = Array.from({ length: 20 }, (_, i) => ({ op: "put", key: `k${i}`, doc: {} }));
-    const id = world.ask("foreshard.query.users.batch", { ops });
-    assert.equal(world.fault(id).code, "SPANS_FRAGMENTS");
-    assert.match(world.fault(id).message, /"k\d+".* upgrade all nodes/);
-    assert.equal(world.asks.length, 0);
-  });
 });
 
 describe("router: limits and refusals", () => {

@@ -6,7 +6,7 @@ import { createRouter, type Router, routerActorId } from "../../../actors/router
 import { loadHash } from "../../../cluster/platform/hash.js";
 import { decodeExec, encodeExecReply } from "../../../src/api/protocol/exec-codec.js";
 import { defaultTiming } from "../../../src/base/config/limits.js";
-import { protocolVersion } from "../../../src/base/config/versions.js";
+import { minClusterVersion, protocolVersion } from "../../../src/base/config/versions.js";
 import type { ActorId, AskOutcome, OnBehalf, ReplyTo, Ticket } from "../../../src/base/kernel/effect.js";
 import { Kernel, type Outward, type World } from "../../../src/base/kernel/kernel.js";
 import { seededRandom } from "../../../src/base/kernel/random.js";
@@ -32,6 +32,7 @@ export interface TableOptions {
   readonly partitioning?: Partitioning;
   readonly key?: KeySchema;
   readonly tenantKey?: TableDef["tenantKey"];
+  readonly valuesOf?: string;
   readonly fragments?: number;
   readonly splitAt?: readonly unknown[];
 }
@@ -152,10 +153,11 @@ export class ScriptedWorld implements World {
   }
 
   /** A cluster of three nodes that are up. */
-  begin(): this {
+  begin(version = minClusterVersion): this {
     this.append(
       { kind: "clusterCreated", logGroups: 4, partitions: 1, createdMs: 0 },
-      { kind: "leaderElected", term: 1, member: "c1" },
+      { kind: "leaderElected", term: 1, member: "c1", protocolVersion: version },
+      { kind: "clusterVersionRaised", version },
       ...nodes.flatMap((node): LedgerEvent[] => [
         { kind: "nodeJoined", node, zone: "z", weight: 1, storeId: node, bootCount: 1 },
         { kind: "nodeUp", node, incarnation: `${node}-1`, bootCount: 1, protocolVersion },
@@ -183,6 +185,7 @@ export class ScriptedWorld implements World {
       partitioning,
       key,
       replicas: 3,
+      ...(options.valuesOf !== undefined && { valuesOf: options.valuesOf }),
       tenantKey: options.tenantKey,
     };
     this.append({ kind: "tableCreated", table, fragments });

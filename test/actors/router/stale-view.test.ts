@@ -24,7 +24,7 @@ describe("a router that is behind the ledger", () => {
       const drop = world.ask(subjects.cluster("dropTable"), { name: "orders" });
       const [ask] = world.asks;
       assert.ok(ask !== undefined);
-      assert.deepEqual(ask.body, { kind: "dropDrainedTable", name: "orders", fence: { untilMs: 0, leadership: "" } });
+      assert.deepEqual(ask.body, { kind: "dropTable", name: "orders", fence: { untilMs: 0, leadership: "" } });
       world.answer(ask, { kind: "answer", body: { fault: fault(leaderSays, "") } });
       assert.equal(faultIn(world.body(drop))?.code, code);
     });

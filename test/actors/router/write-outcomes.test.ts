@@ -43,7 +43,6 @@ describe("router: outcomes of writes", () => {
 
   beforeEach(() => {
     world = new ScriptedWorld().begin();
-    world.append({ kind: "clusterVersionRaised", version: 3 });
     world.table({ name: "t", partitioning: "range", splitAt: ["m"] });
   });
 
@@ -126,16 +125,4 @@ describe("router: outcomes of writes", () => {
     });
     assert.deepEqual([world.fault(id).code, kinds], ["FORBIDDEN", ["prepare", "end"]]);
   });
-
-  for (const clusterVersion of [2, 3])
-    it(`lets a primary at cluster version ${clusterVersion} decide on a spanning batch if its own view is at 2`, () => {
-      world = new ScriptedWorld().begin();
-      world.table({ name: "t", partitioning: "range", splitAt: ["m"] });
-      const id = batch("a", "x");
-      const outside = fault("WRONG_FRAGMENT", "no", { certain: true, clusterVersion });
-      run(500, (op) => (op.phase === undefined ? { op: "fault", fault: outside } : agree(op)));
-      if (clusterVersion === 3) return assert.deepEqual(world.body(id), { versions: [7, 7] });
-      assert.equal(world.fault(id).code, "SPANS_FRAGMENTS");
-      assert.match(world.fault(id).message, /"a".*"x".*upgrade all nodes/);
-    });
 });

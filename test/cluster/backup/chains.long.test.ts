@@ -12,24 +12,6 @@ import { backUp, restore, rowsOf } from "./support.js";
 const isFull = async (folder: string) => (await readBackup(folder)).manifest.tables[0]?.full;
 
 describe("an ordinary backup", () => {
-  it("builds on a previous one only if that identifies its history", () =>
-    simulate(
-      async (site) => {
-        const { db, root } = site;
-        await db.admin.createTable({ name: "t", fragments: 2 });
-        const old = await backUp(db, root);
-        await db.admin.releaseVersion();
-        await sleep(10_000);
-        await site.put("t", "a");
-        const first = await backUp(db, root, undefined, old);
-        await site.put("t", "b");
-        const second = await backUp(db, root, undefined, first);
-        assert.deepEqual([await isFull(first), await isFull(second)], [true, false]);
-        assert.equal(await site.keysAt("t", undefined, second), "ab");
-      },
-      { holdVersion: true },
-    ));
-
   it("continues an idle table whose log a busy one has had trimmed", () =>
     simulate(
       async (site) => {

@@ -43,7 +43,7 @@ describe("the cut of a backup", function () {
   this.timeout(60_000);
 
   for (const holdVersion of [false, true])
-    it(`divides no transaction and loses none in a chain${holdVersion ? ", at cluster version 2" : ""}`, () =>
+    it(`divides no transaction and loses none in a chain${holdVersion ? ", at the previous cluster version" : ""}`, () =>
       simulate(
         async ({ db, root }) => {
           for (const name of ["a", "b"]) await db.admin.createTable({ name, key: "number", fragments: 2 });
@@ -62,7 +62,7 @@ describe("the cut of a backup", function () {
               [],
             );
             const { tables, bookmark } = (await readBackup(folder)).manifest;
-            assert.equal(tables[0]?.full, holdVersion || link === 0);
+            assert.equal(tables[0]?.full, link === 0);
             carried += decodePending(bookmark?.pending ?? "").transactions.length;
           }
           await pairs.stop();

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { connect, startCluster } from "../../../cluster/index.js";
+import { accessToEngine } from "../../../cluster/nats-server/access.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { headerLine } from "../../../cluster/runtime/header-lines.js";
 import { callApiLater } from "../../../cluster/runtime/jetstream.js";
@@ -11,7 +12,7 @@ import { appendOutcome, createLogStreams } from "../../../cluster/runtime/log.js
 import { checkClusterLayout, streamInfo } from "../../../cluster/runtime/streams.js";
 import { requiredVersionKey, surveyVersions } from "../../../cluster/runtime/versions.js";
 import { openDataDir, raiseFormat } from "../../../cluster/supervisor/data-dir.js";
-import { openVersionGuard } from "../../../cluster/supervisor/version-guard.js";
+import { checkEarlierReleases, openVersionGuard } from "../../../cluster/supervisor/version-guard.js";
 import { protocolVersion } from "../../../src/base/config/versions.js";
 import type { AppendOutcome } from "../../../src/base/kernel/effect.js";
 import { fieldsOf } from "../../../src/base/kernel/fields.js";
@@ -28,7 +29,7 @@ describe("version guard", function () {
   const bench = new WorldBench();
   after(() => bench.close());
 
-  it("keeps the old folder format while the version is held, also across a restart", async () => {
+  it("keeps the previous folder format while the version is held, also across a restart", async () => {
     const dataDir = await bench.folder();
     const format = async (): Promise<number> =>
       JSON.parse(await readFile(join(dataDir, "foreshard.json"), "utf8")).format;
@@ -37,7 +38,7 @@ describe("version guard", function () {
     const db = await connect(cluster.url);
     try {
       const { version, held, processes } = await db.admin.clusterVersion();
-      assert.deepEqual([version, held, await format()], [2, true, 1]);
+      assert.deepEqual([version, held, await format()], [4, true, 3]);
       assert.ok(processes.length > 0 && processes.every((process) => process.version === protocolVersion));
       assert.ok(await until(async () => (await db.admin.releaseVersion()).version === protocolVersion, timeoutMs));
       assert.equal(await format(), 4);
@@ -47,14 +48,24 @@ describe("version guard", function () {
     }
   });
 
-  it("finds a reader that reports no version", async () => {
-    const { connection, inbox } = await bench.streams(await bench.engine());
+  it("finds a reader that reports no version, and starts beside it only from cluster version 4", async () => {
+    const engine = await bench.engine();
+    const { connection, inbox } = await bench.streams(engine);
+    const dataDir = unwrap(await openDataDir({ dataDir: await bench.folder() }));
+    const check = () => checkEarlierReleases(accessToEngine(engine).inner.control, dataDir, {}, 0);
+    unwrap(await check());
     bench.follower(connection, inbox, 1, streams.ledger(0));
     const isFound = async (): Promise<boolean> => {
       const { readers = [] } = await surveyVersions(inbox, streams.ledger(0), timeoutMs);
       return readers.some(({ name, version }) => name === "host" && version < 3);
     };
     assert.ok(await until(isFound, timeoutMs));
+    assert.match(faultOf(await check()).message, /host runs Foreshard 0.1.*upgrade to 0.4 first.*stop all machines/);
+    const config = fieldsOf(unwrap(await streamInfo(inbox, streams.lease))?.config);
+    const raised = { ...config, metadata: { [requiredVersionKey]: "4" } };
+    await callApiLater(inbox, `STREAM.UPDATE.${streams.lease}`, raised, timeoutMs);
+    unwrap(await check());
+    await dataDir.release();
   });
 
   it("rejects the lease claims of release 0.2 after the raise, and keeps the current holder's lease", async () => {
@@ -76,8 +87,8 @@ describe("version guard", function () {
     await connection.nats.request(subjects.clusterVersion, decision, { timeout: timeoutMs });
     const dataDir = unwrap(await openDataDir({ dataDir: await bench.folder() }));
     const guard = unwrap(await openVersionGuard(inbox, dataDir, ignore));
-    await guard.start(ignore);
-    await until(() => guard.incarnation("0") === "0", timeoutMs);
+    guard.start();
+    assert.ok(await until(() => guard.version() === 3, timeoutMs));
     assert.equal((await oldClaim(2)).kind, "full");
     assert.deepEqual(await claim(2), { kind: "stored", seq: 4 });
     assert.deepEqual(await claim(2), { kind: "refused", lastSeq: 4 });
@@ -104,8 +115,8 @@ describe("version guard", function () {
     await connection.nats.request(subjects.clusterVersion, decision, { timeout: timeoutMs });
     unwrap(await raiseFormat(dataDir, 3));
     const guard = unwrap(await openVersionGuard(inbox, dataDir, ignore));
-    await guard.start(ignore);
-    await until(() => guard.incarnation("0") === "0", timeoutMs);
+    guard.start();
+    assert.ok(await until(() => guard.version() === 3, timeoutMs));
     await guard.close();
     assert.equal((await surveyVersions(inbox, streams.ledger(0), timeoutMs)).requiredVersion, 3);
     const { format } = JSON.parse(await readFile(join(dataDir.path, "foreshard.json"), "utf8"));

@@ -15,7 +15,7 @@ import { createClient } from "../../../cluster/client/client.js";
 import { limits } from "../../../src/base/config/limits.js";
 import { type Random, seededRandom } from "../../../src/base/kernel/random.js";
 import type { Environment, FeedEntry } from "../../../tools/lab/workload/environment.js";
-import { type Deferrable, type Feature, featuresOf } from "../../../tools/lab/workload/features.js";
+import { type Feature, featuresOf } from "../../../tools/lab/workload/features.js";
 import { pick } from "../../../tools/lab/workload/scenario.js";
 import { type CheckResult, passed } from "../../../tools/lab/workload/verdict.js";
 import { CombinedWorkload } from "../../../tools/lab/workload/workload.js";
@@ -93,19 +93,7 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
   const main = async (): Promise<void> => {
     world.open();
     await sleep(2500);
-    const held: Deferrable[] = [
-      "uniqueNulls",
-      "schema",
-      "updateRange",
-      "spanningBatches",
-      "tenants",
-      "calendar",
-      "alter",
-      "fullTransactions",
-      "ordered",
-    ];
-    const deferred = new Set(shape.holdVersion ? held : []);
-    const env = Object.assign(environment(world, new Sessions(world, time, hash), profile, folder), { deferred });
+    const env = environment(world, new Sessions(world, time, hash), profile, folder);
     workload = await CombinedWorkload.open(env, seed, features);
     faults.onStrike = () => workload?.recordFault({ startMs: Date.now(), endMs: Date.now() });
     workload.start();
@@ -114,9 +102,7 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
       scheduleStall(world, random.fork("stall"), seconds * 1000, (ms) =>
         workload?.recordFault({ startMs: Date.now(), endMs: Date.now() + ms }),
       );
-    const raised =
-      shape.holdVersion &&
-      raiseDuring(seconds * 1000, env.request, ledgers, random.fork("raise")).then(() => deferred.clear());
+    const raised = shape.holdVersion && raiseDuring(seconds * 1000, env.request, ledgers, random.fork("raise"));
     await sleep(seconds * 1000);
     faults.stop();
     while (world.seats.some(({ host }) => host === undefined)) await sleep(200);

@@ -23,7 +23,7 @@ describe("a lost ledger", () => {
       const cluster = withOrders({ holdVersion, control: 2 });
       cluster.admin("createIndex", { table: "orders", name: "n", fields: "n", unique: true });
       cluster.admin("setQuota", { group: "reports", perSecond: 5 });
-      if (!holdVersion) cluster.admin("revokeTenantCredentials", { tenant: "acme" });
+      cluster.admin("revokeTenantCredentials", { tenant: "acme" });
       cluster.pass(3000);
       const before = cluster.viewOn("n1");
       for (let round = 0; round < 2; round++) {
@@ -32,6 +32,7 @@ describe("a lost ledger", () => {
         cluster.start();
         cluster.assertRecovered();
       }
+      cluster.pass(5000);
       const after = cluster.viewOn("n1");
       for (const field of ["tables", "quotas", "revocations", "clusterVersion"] as const)
         assert.deepEqual(after[field], before[field]);

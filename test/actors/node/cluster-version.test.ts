@@ -7,8 +7,8 @@ import type { LedgerEvent } from "../../../src/control/ledger/event.js";
 import { encodeLedgerRecord } from "../../../src/control/ledger/record.js";
 import { testHash } from "../../hash.js";
 
-describe("a table whose index definitions cannot be decoded", () => {
-  it("is closed until they are discarded", () => {
+describe("a node of a cluster that an earlier release wrote", () => {
+  it("opens no replica and stores no view until the cluster version is 4", () => {
     const own = { zone: "z", weight: 1, storeId: "s", bootCount: 1, incarnation: "0" };
     const config = { ...own, id: "n1", partitions: 1, logGroups: 1, timing: defaultTiming };
     const node = createNode(config, { store: { get: () => undefined, range: () => [] }, hash: testHash });
@@ -16,13 +16,13 @@ describe("a table whose index definitions cannot be decoded", () => {
     for (const effect of send({ kind: "start" }))
       if (effect.kind === "readLog") send({ kind: "logRead", ticket: effect.ticket, outcome: { kind: "none" } });
     let seq = 0;
-    const shardChanges = (...events: LedgerEvent[]): string[] => {
+    const changes = (...events: LedgerEvent[]): string[] => {
       const record = { seq: ++seq, bytes: encodeLedgerRecord({ term: 1, member: "c1", nonce: "", events }), timeMs: 0 };
       return send({ kind: "followed", stream: streams.ledger(0), subject: subjects.ledger(0), pending: 0, record })
         .map(({ kind }) => kind)
-        .filter((kind) => kind === "spawn" || kind === "stop");
+        .filter((kind) => kind === "spawn" || kind === "commit");
     };
-    shardChanges(
+    const atVersion2 = changes(
       { kind: "clusterCreated", logGroups: 1, partitions: 1, createdMs: 5 },
       { kind: "nodeJoined", node: "n1", ...own },
       { kind: "nodeUp", node: "n1", ...own },
@@ -32,7 +32,7 @@ describe("a table whose index definitions cannot be decoded", () => {
         fragments: [{ id: 0, from: new Uint8Array(0), to: undefined, group: 0, replicas: ["n1"] }],
       },
     );
-    assert.deepEqual(shardChanges({ kind: "logStreamSeen", group: 2 ** 32 + 1024, created: "{" }), ["stop"]);
-    assert.deepEqual(shardChanges({ kind: "clusterVersionRaised", version: 3 }), ["spawn"]);
+    assert.deepEqual([atVersion2, changes({ kind: "clusterVersionRaised", version: 3 })], [[], []]);
+    assert.deepEqual(new Set(changes({ kind: "clusterVersionRaised", version: 4 })), new Set(["commit", "spawn"]));
   });
 });
