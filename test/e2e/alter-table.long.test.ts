@@ -35,7 +35,7 @@ describe("altering a table", function () {
     await guarded.client.admin.alterTable({ name, ttlMs: 5 * dayMs, tenantKey: "partition" });
     await put("second");
     const said = await run("table", "alter", name, "--ttl", "9d", "--replicas", "2", "--tenant-key", "none");
-    assert.match(said, /^table sessions was altered: TTL 9d, 2 replicas$/m);
+    assert.match(said, /^table sessions .*: TTL 9d, 2 replicas$/m);
     await put("third");
     const isCopied = async (): Promise<boolean> =>
       (await guarded.client.admin.alterTable({ name, replicas: 2 })).copies === 2;

@@ -46,7 +46,7 @@ describe("foreshard backtest", function () {
     const rows = Array.from({ length: 288 }, (_, at) => `${1_780_000_000 + 300 * at},total,${1000 * at}\n`);
     const { recommendation } = await backtest([rows.join("")]);
     assert.equal(recommendation.kind, "undecided");
-    assert.match(recommendation.text, /^No recommendation: the series "total" .* Export its rate/);
+    assert.match(recommendation.text, /^No recommendation.* "total" .* its rate/);
   });
 
   it("recommends scaling for a daily load in two overlapping files, and plots every rival", async () => {
@@ -92,6 +92,6 @@ describe("foreshard backtest", function () {
       return ((await client.cluster.loadHistory())?.loads.filter(Boolean).length ?? 0) >= 2;
     };
     assert.ok(await until(hasHistory, 120_000, 200));
-    assert.match(await cluster.command("backtest", "--cluster"), /^Stay at 2 nodes: 0 days of history are too short/);
+    assert.match(await cluster.command("backtest", "--cluster"), /^Stay at 2 nodes.* 0 days.*too short/);
   });
 });

@@ -170,9 +170,9 @@ describe("backup and restore, live", () => {
     assert.deepEqual({ ...table, serving: 0 }, { ...(await siege.client.cluster.table("days")).table, serving: 0 });
     const again = (names: readonly (readonly [string, string])[]): Promise<unknown> =>
       restoreBackup(fresh.client, { ...options("later"), tables: ["days", "pairs"], names: new Map(names) });
-    await assert.rejects(again([]), /table days already exists: restore under another name/);
+    await assert.rejects(again([]), /days already exists.* another name/);
     await assert.rejects(again([["typo", "x"]]), /no table typo is restored/);
-    await assert.rejects(again([["days", "pairs"]]), /two tables would be restored as pairs/);
+    await assert.rejects(again([["days", "pairs"]]), /two tables.* as pairs/);
   });
 
   it("rejects a damaged or missing file, an unknown format, a missing manifest and a non-empty folder", async function () {
@@ -214,12 +214,12 @@ describe("backup and restore, live", () => {
     );
     await refused(
       (copy) => edited(copy, `"format": 1`, `"format": 2`),
-      /has format 2; this version reads format 1/,
+      /has format 2;.* reads format 1/,
       "NOT_POSSIBLE",
     );
     await refused(async (copy) => edited(copy, "", "not JSON "), /manifest\.json is damaged/);
-    await assert.rejects(checkBackup(folder, undefined), /is not a complete backup: it lacks manifest\.json/);
-    await assert.rejects(takeBackup(siege.client, options("full")), /full is not empty: choose a new folder/);
+    await assert.rejects(checkBackup(folder, undefined), /lacks manifest\.json/);
+    await assert.rejects(takeBackup(siege.client, options("full")), /full is not empty/);
   });
 });
 

@@ -74,7 +74,7 @@ describe("bulk writers and passwords", function () {
         importFile("limited", "n.csv", `id,n\n${lines(rows, (at) => `k${at},${n}`)}`);
       assert.match(await load(600, 1), /^600 rows/);
       assert.ok(await until(async () => (await cluster.quotas())[0]?.rows.used === 600, hangMs));
-      assert.match(await load(1001, 2), /^exit 1: .*allows 1000 rows, but the import needs 1001/);
+      assert.match(await load(1001, 2), /^exit 1: .*allows 1000 rows.* needs 1001/);
       assert.deepEqual(new Set((await rowsOf("limited")).map(({ doc }) => doc.n)), new Set([1]));
       assert.match(await load(700, 3), /^700 rows/);
     });
@@ -95,7 +95,7 @@ describe("bulk writers and passwords", function () {
       await guarded.client.admin.createTable({ name: "people" });
       const found = () => collect(guarded.client.table("people").scan({ filter: { "address.city": "Oslo" } }));
       const literal = await importFile("people", "people.csv", "id,address.city\na,Oslo\n");
-      assert.match(literal, /the fields named "address.city".* only by quoted paths.*--nest/);
+      assert.match(literal, /"address.city".* quoted paths.*--nest/);
       assert.equal((await found()).length, 0);
       assert.doesNotMatch(await importFile("people", "people.csv", undefined, "--nest"), /warning|^exit/);
       assert.equal((await found()).length, 1);

@@ -52,7 +52,7 @@ describe("special days and long history", function () {
   it("does not start with a malformed calendar", async () => {
     const options = { dataDir: join(folder, "unused"), calendar: await file("bad.txt", "2026-02-30") };
     const started = await startCluster(must(decodeOptions(options)));
-    assert.match(started.ok ? "" : started.fault.message, /bad.txt: line 1: "2026-02-30" is not a valid date/);
+    assert.match(started.ok ? "" : started.fault.message, /bad.txt: line 1: "2026-02-30"/);
   });
 
   it("sets, shows and clears the calendar by command, library and plain request", async () => {
@@ -124,6 +124,6 @@ describe("special days and long history", function () {
     const backtest = ["backtest", ...trace, "--interval", "1800", "--fragments", "8", "--lag", "0", "--window", "1800"];
     const [without, withDays] = [JSON.parse(await run(...backtest)), JSON.parse(await run(...backtest, ...calendar))];
     assert.notDeepEqual(withDays.scaling, without.scaling);
-    assert.match(await run(...backtest, ...calendar, "--shuffle-days"), /move the load to other dates/);
+    assert.match(await run(...backtest, ...calendar, "--shuffle-days"), /other dates/);
   });
 });

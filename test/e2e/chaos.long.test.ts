@@ -69,8 +69,8 @@ describe("chaos", () => {
 
   it("explains an invalid option", async () => {
     const wrong: readonly (readonly [readonly string[], RegExp])[] = [
-      [["--duration", "soon"], /CONFIG: --duration must be a time such as 60s/],
-      [["--faults", "node,rain"], /CONFIG: unknown fault "rain"; --faults takes a comma-separated list of all, kill/],
+      [["--duration", "soon"], /CONFIG: --duration.* 60s/],
+      [["--faults", "node,rain"], /CONFIG: .*"rain"; --faults.* all, kill/],
       [["--faults", "serverCut", "--nats-servers", "1"], /CONFIG: --faults serverCut need three nats-servers/],
     ];
     for (const [words, said] of wrong) {

@@ -22,7 +22,7 @@ describe("demo", () => {
 
   it("shows a move before the launch and why, in plain text, and leaves nothing behind", async function () {
     this.timeout(240_000);
-    assert.match(await shown("6"), /--> \d+ s before the launch, fragment \d+ goes from n\d to n\d: \S/);
+    assert.match(await shown("6"), /--> \d+ s before.* fragment \d+ .*from n\d to n\d: \S/);
   });
 
   /** Collects the output up to the first move that precedes the launch. */

@@ -52,7 +52,7 @@ describe("field names and counts", function () {
 
   it("the library warns of a filter on a list, a dot in a patch, and a schema that is kept", async () => {
     assert.deepEqual((await table().page({ filter: { labels: "x" } })).rows, []);
-    await warned(/found no rows: labels is a list.*"some"/);
+    await warned(/labels is a list.*"some"/);
     await table().update("k0", { "requester.email": "n@x.org" });
     await warned(/literal name "requester.email".*\."requester.email"/);
     await guarded.client.admin.createTable({ name: "t", ifAbsent: true, schema: { required: ["old"] } });

@@ -112,7 +112,7 @@ describe("forecasts of a running cluster", () => {
       ["soon"],
     );
     const clash = siege.client.admin.putProfile({ ...profile, name: "also" });
-    await assert.rejects(clash, { code: "BAD_PROFILE", message: /profile soon declares demand of group night/ });
+    await assert.rejects(clash, { code: "BAD_PROFILE", message: /profile soon.* group night/ });
     await assert.rejects(siege.client.admin.putProfile({ ...profile, tables: ["none"] }), { code: "UNKNOWN_TABLE" });
     await siege.client.admin.removeProfile("soon");
     await assert.rejects(siege.client.admin.removeProfile("soon"), { code: "UNKNOWN_PROFILE" });

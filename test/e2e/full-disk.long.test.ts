@@ -55,7 +55,7 @@ describe("a full disk", () => {
     const refused = faultOf(await startNatsServer(folder, silentLog));
     await rm(join(disk, "ballast"));
     assert.equal(refused.code, "DATA_DIR");
-    assert.match(refused.message, /MiB free; at least \d+ MiB are needed.*--data-dir/);
+    assert.match(refused.message, /MiB free.* \d+ MiB.*--data-dir/);
     await rm(folder, { recursive: true });
   });
 

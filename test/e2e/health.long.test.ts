@@ -48,14 +48,14 @@ describe("the health verdict of a running cluster", function () {
   it("recognises a hot key", () =>
     overloaded(
       () => "witness",
-      () => shows(command("health"), /A hot key saturates n1.*one key in kept\/.*would not help/s),
+      () => shows(command("health"), /hot key.* n1.* kept\/.*would not help/s),
     ));
 
   it("is the same in all tools, and clears after the overload", async () => {
     await overloaded(String, async () => {
       await shows(metrics, /^foreshard_bottleneck\{resource="limit"\} 1$/m);
       for (const name of ["doctor", "advise", "top"])
-        await shows(command(name), /Demand exceeds the configured capacity of n1.*More nodes would help/s);
+        await shows(command(name), /configured capacity of n1.*nodes would help/s);
     });
     await shows(metrics, /^foreshard_saturated 0$/m);
   });

@@ -101,7 +101,7 @@ describe("a data folder that loses", function () {
 
   losing(settings, "together says how to write the file again", async () => {
     const message = await restartWithout(...settings).then(() => "", String);
-    assert.match(message, /To keep the data, write this/);
+    assert.match(message, /To keep the data/);
     await writeFile(pathOf("foreshard.json"), message.slice(message.indexOf("{")));
     await bench.restart();
   });

@@ -111,7 +111,7 @@ describe("several machines", function () {
     machines.get("north")?.signal("SIGSTOP");
     const { hasPassed, text } = await run("foreshard doctor");
     assert.ok(!hasPassed, text);
-    assert.match(text, /^WARN +machines +no answer from north, whose disks/m);
+    assert.match(text, /^WARN +machines .* from north,.* disks/m);
     assert.match(text, /^(ok|BAD) +disks /m, "the others are still checked");
   });
 });

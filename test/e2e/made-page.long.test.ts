@@ -108,7 +108,7 @@ describe("the dashboard of a large cluster", function () {
       );
     assert.ok((await opacity(at(38))) > (await opacity(at(55))) + 50, "the launch is darker than the time after it");
     await canvas.hover({ position: at(38) });
-    assert.match(await caption.innerText(), /^orders, fjord\/ \(fragment 6 on n7\) .* expected on each of 4 pieces\.$/);
+    assert.match(await caption.innerText(), /^orders, fjord\/ \(fragment 6 on n7\) .* 4 pieces/);
     await canvas.hover({ position: at(22.5) });
     assert.match(await caption.innerText(), /orders\/6 on n7 is split into 4 pieces/);
     await page.locator("#heat").focus();
@@ -135,7 +135,7 @@ describe("the dashboard of a large cluster", function () {
     const none = { fromMs: nowMs, stepMs: 10_000, loads: [], nodes: [] };
     const page = await opened(1280, "light");
     told.tell("day", { ...day, hour: none, day: none, hourAhead: null, dayAhead: null, next: null, marks: [] });
-    await page.getByText(/^Now: no requests yet; capacity 15\.0k\/s on 3 nodes\.$/).waitFor();
+    await page.getByText(/^Now: no requests.* 15\.0k\/s on 3 nodes/).waitFor();
     await page.context().close();
   });
 

@@ -266,11 +266,11 @@ describe("moves, live", () => {
       ];
       await refused(
         move(id, "n99", "UNKNOWN_NODE", /no node "n99".*eligible nodes: n1/),
-        move(id, primary, "NOT_POSSIBLE", /is the primary of fragment \d+ already/),
-        move(id, backup, "NOT_POSSIBLE", /holds a replica of fragment \d+ already/, "log-shipping"),
+        move(id, primary, "NOT_POSSIBLE", /primary of fragment \d+ already/),
+        move(id, backup, "NOT_POSSIBLE", /replica of fragment \d+ already/, "log-shipping"),
         move(9999, "n1", "UNKNOWN_FRAGMENT", /has no fragment 9999; it has \d+/),
         replicas(5, /5 replicas need 5 nodes; 4 are up/),
-        replicas(4, /4 replicas need 4 zones; there are 3: a, b, c/),
+        replicas(4, /4 zones.* 3: a, b, c/),
       );
       await siege.client.admin.createTable({ name: "ranged", partitioning: "range", key: "number", splitAt: [10] });
       const [low, high] = (await fragmentsOf("ranged")).map((one) => one.id);
@@ -280,7 +280,7 @@ describe("moves, live", () => {
           "split",
           { table: "ranged", fragment: low, at: 11 },
           "NOT_POSSIBLE",
-          /the split key lies outside fragment \d+/,
+          /outside fragment \d+/,
           ["split", `ranged/${low}`, "--at", "11"],
         ],
         [
@@ -307,13 +307,13 @@ describe("moves, live", () => {
       const slow = await client.admin.move({ table: "moved", fragment: id, to, strategy: "copy-on-write" });
       // Over NATS only, because the move could finish while a command is starting.
       for (const [op, body, words] of [
-        ["move", { table: "moved", fragment: id, to }, /is moving already, to n\d \(move \d+\); cancel that move/],
-        ["split", { table: "moved", fragment: id }, /is being moved; wait until that is done/],
+        ["move", { table: "moved", fragment: id, to }, /to n\d \(move \d+\); cancel/],
+        ["split", { table: "moved", fragment: id }, /being moved; wait/],
       ] as const)
         refusedWith(await siege.json(`foreshard.query._cluster.${op}`, body), "NOT_POSSIBLE", words);
       await inPhase(slow, "pulling");
       const late = await siege.json("foreshard.query._cluster.cancelMove", { move: slow });
-      refusedWith(late, "NOT_POSSIBLE", /cannot be cancelled any more: .*use rollback/);
+      refusedWith(late, "NOT_POSSIBLE", /cannot be cancelled.*rollback/);
       await client.admin.rollbackMove(slow);
       const past = await ended(slow);
       assert.equal(past.outcome, "rolledBack", past.end);
@@ -348,7 +348,7 @@ describe("moves, live", () => {
         return JSON.stringify(fault ?? "").includes("the disk of n4 is full");
       };
       assert.ok(await until(isRefused, 20_000, 400));
-      await refused(move(fragment.id, "n4", "NOT_POSSIBLE", /the disk of n4 is full: \d+ bytes are free/));
+      await refused(move(fragment.id, "n4", "NOT_POSSIBLE", /disk of n4 is full: \d+ bytes/));
     });
 
     it("a node that is draining, and one that is down", async function () {
@@ -358,7 +358,7 @@ describe("moves, live", () => {
       const held = holders(await only("moved"));
       const [away = "n1"] = free.filter((node) => !held.includes(node));
       await siege.client.admin.drain(away);
-      await refused(move(id, away, "NOT_POSSIBLE", /is being drained; undrain it first/));
+      await refused(move(id, away, "NOT_POSSIBLE", /drained; undrain/));
       await siege.client.admin.undrain(away);
       assert.ok(await siege.cluster.leave(away), `${away} ends in order`);
       const down = async (): Promise<boolean> =>

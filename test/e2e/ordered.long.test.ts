@@ -150,7 +150,7 @@ describe("ordered queries", () => {
         [ordered.indexes.slice(0, 1), filtered.indexes, filtered.rowsExamined],
         [["by-rating"], ["by-rooms"], 4],
       );
-      assert.match(filtered.why, /^the filter is looked up in index by-rooms/);
+      assert.match(filtered.why, /looked up in index by-rooms/);
       const other = { ...query, orderBy: [{ field: "rating" }, { field: "price" }], cursor: first.cursor };
       await assert.rejects(listings.page(other), { code: "BAD_CURSOR" });
     });

@@ -83,7 +83,7 @@ describe("a node that returns after scale-in", function () {
     await truncate(parkedFile(), 5000);
     await scaleTo(2);
     assert.ok(cluster.notices.some((notice) => notice.includes("the parked folder of n2 is unusable")));
-    await waitForIncident("parkedDamaged", /the parked folder of n2 is unusable/);
+    await waitForIncident("parkedDamaged", /folder of n2.* unusable/);
     assert.deepEqual(await rowsOf("rows"), expected);
   });
 

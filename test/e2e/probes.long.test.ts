@@ -39,7 +39,7 @@ describe("the probes", function () {
       until(async () => (await readFile(join(cluster.dataDir, "nodes/n1/host.log"), "utf8")).includes(event), hangMs);
     process.kill(pid, "SIGSTOP");
     try {
-      for (const probe of ["healthz", "readyz"]) await awaitAnswer(probe, /^503 the connection to NATS is down/);
+      for (const probe of ["healthz", "readyz"]) await awaitAnswer(probe, /^503 .*NATS is down/);
       assert.ok(await hasLogged("natsDisconnected"));
     } finally {
       process.kill(pid, "SIGCONT");

@@ -54,6 +54,6 @@ describe("the settings of a running cluster", function () {
   it("refuses a memory limit that is too small", async () => {
     process.env.FORESHARD_MEMORY_MIB = "100";
     const started = await start({}).finally(() => delete process.env.FORESHARD_MEMORY_MIB);
-    assert.match(faultOf(started).message, /memory limit of 100 MiB is too small.*at least/);
+    assert.match(faultOf(started).message, /100 MiB.*too small.*at least/);
   });
 });

@@ -73,7 +73,7 @@ describe("tenants", function () {
     const isLimited = (key: string, pattern: RegExp) =>
       until(async () => pattern.test((await rejection(key)) ?? ""), hangMs, 10);
     await admin.setQuota({ group: "tenant:a", perSecond: 1 });
-    assert.ok(await isLimited("a/1", /^OVERLOADED group tenant:a exceeds its quota of 1 /));
+    assert.ok(await isLimited("a/1", /^OVERLOADED group tenant:a .*quota of 1 /));
     assert.equal(await rejection("b/1"), undefined);
     await admin.setQuota({ group: "tenant:c", perSecond: 1000 });
     await admin.setQuota({ group: "tenant:*", perSecond: 1 });

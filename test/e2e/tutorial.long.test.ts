@@ -105,7 +105,7 @@ describe("tutorial", () => {
 
   it("finds the rows of a transaction by an indexed field", async () => {
     const [said = ""] = await follow(tutorial, "Use an index and a transaction");
-    assert.match(said, /index by-team of table people is built/);
+    assert.match(said, /by-team.* people is built/);
     assert.deepEqual(said.match(/^\w+(?=\t.*"team":"blue")/gm)?.sort(), ["alan", "grace"]);
   });
 

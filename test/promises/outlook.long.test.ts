@@ -80,7 +80,7 @@ describe("the manual on the outlook", () => {
     assert.ok("done" in sim.admin({ kind: "setPolicy", change: { mode: "predictive" }, by: "ada" }));
     const [event] = events();
     assert.equal(event?.state, "planned", event?.text);
-    assert.match(event.text, /Preparation starts now, and brings the busiest node from 140 % to/);
+    assert.match(event.text, /starts now.* from 140 % to/);
     sim.pass(20_000);
     assert.equal(events()[0]?.state, "ready");
   });

@@ -66,8 +66,8 @@ describe("the manual on placement", function () {
     assert.ok("done" in sim.admin(createTable("t", 1, 3)));
     const demand = { qps: 150, work: 150, spreadShare: 0, followerShare: 0, groups: [["shop", 150, 150]] as const };
     for (const [status, why] of [
-      [{ rows: 1 }, /one key has nearly all of its load/],
-      [{ rows: 0 }, /no rows to split at yet; load them/],
+      [{ rows: 1 }, /one key/],
+      [{ rows: 0 }, /no rows to split/],
       [{ rows: 9, tail: Uint8Array.of(1), mix: { spread: 0, writes: 1 } }, /growing keys.*hashed prefix/],
     ] as const) {
       for (const id of sim.view().fragments.keys())

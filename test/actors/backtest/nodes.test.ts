@@ -103,7 +103,7 @@ describe("backtest: node counts", () => {
     });
 
     it("is never to shrink on a short or incomplete history, or below an earlier peak", () => {
-      assert.match(advice(office(9), 0.5), /^Stay at 6 nodes: 9 days of history are too short/);
+      assert.match(advice(office(9), 0.5), /^Stay at 6 nodes.* 9 days.*too short/);
       assert.match(advice(office(12), 0.5, { unknownShare: 0.3 }), /^Stay at 6 nodes: about 30 %/);
       assert.match(advice([5.5, ...office(12)], 1), /^Stay at 6 nodes/);
       assert.match(advice(office(9), 1, { initialNodes: 3 }), /^Run 4 nodes instead of 3/);

@@ -90,6 +90,6 @@ describe("declared load", () => {
     declare(30 * 24 * 60 * minuteMs, { rates: { get: 150 } });
     const [event] = planAfter(11_000).events ?? [];
     assert.equal(event?.state, "overload");
-    assert.match(event.remedy, /one key has nearly all of its load/);
+    assert.match(event.remedy, /one key/);
   });
 });

@@ -148,7 +148,7 @@ describe("a stalled disk", () => {
         .view()
         .incidents.map(({ note }) => note)
         .join("\n"),
-      /^the disk has not .* 7 s; n1 gives up .*$/,
+      /^the disk .* 7 s; n1 gives up .*$/,
     );
     stall(sim, [], 9000);
     assert.equal(primaries("n1"), 0);

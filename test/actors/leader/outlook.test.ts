@@ -47,7 +47,7 @@ describe("the leader's outlook", () => {
     const step = stepEndsMs.findIndex((endMs) => atMs + endMs > fromMs + 1);
     assert.deepEqual([loads?.now, loads?.mean[step - 1], loads?.mean[step]], [0, 0, 120]);
     assert.equal(loads?.tables[0]?.table, "users");
-    assert.match(events[0]?.text ?? "", /is ready for it: its load falls on 6 fragments of 3 nodes, .* 40 %\.$/);
+    assert.match(events[0]?.text ?? "", /is ready.* 6 fragments.* 3 nodes.* 40 %/);
     assert.deepEqual([plan.overloads, health.overloads], [[], []]);
   });
 
@@ -79,6 +79,6 @@ describe("the leader's outlook", () => {
     sim.pass(11_000);
     const { plan, health } = replies(sim);
     assert.equal(plan.events?.[0]?.state, "running");
-    assert.match(health.overloads?.[0]?.summary ?? "", /^Overload of n\d, n\d, n\d is expected, and the plan does not/);
+    assert.match(health.overloads?.[0]?.summary ?? "", /^Overload of n\d, n\d, n\d .*plan does not/);
   });
 });

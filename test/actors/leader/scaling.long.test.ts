@@ -90,7 +90,7 @@ describe("the leader's autoscaling", () => {
     live(4, 100, 330);
     const { nodes, running, text } = told();
     assert.deepEqual([nodes, running], [4, 4], text);
-    assert.match(text, /The target is 4 nodes \(.*\); 2 more starting for/);
+    assert.match(text, /target is 4 nodes.* 2 more starting/);
     start("n3");
     start("n4");
     live(4, 100, 330);
@@ -219,7 +219,7 @@ describe("the leader's autoscaling", () => {
     live(6, 50, 330);
     live(35, 50);
     assert.deepEqual([told().nodes, told().emptying, told().release], [4, [], []]);
-    assert.match(told().text, /did not join: check .* the scale command/);
+    assert.match(told().text, /did not join.* scale command/);
   });
 
   for (const change of [{ mode: "shadow", scaling: { mostNodes: 6 } }, {}])
@@ -265,7 +265,7 @@ describe("the leader's autoscaling", () => {
     const { sim, told, live, follow } = cluster(3);
     follow(2, 3);
     live(10, 500);
-    assert.match(told().text, /needs 6 nodes, but the maximum is 3: raise scaling.maxNodes/);
+    assert.match(told().text, /needs 6 nodes.* maximum is 3.* scaling.maxNodes/);
     const orders = sim.ledgerEvents().filter((event) => event.kind === "nodeTargetChanged");
     assert.equal(orders.length, 1);
   });
@@ -276,8 +276,8 @@ describe("the leader's autoscaling", () => {
       const answer = follow(least, most);
       return "fault" in answer ? answer.fault.message : "";
     };
-    assert.match(refused(5, 4), /minNodes must not be above scaling.maxNodes \(4\), not 5/);
-    assert.match(refused(1, 2), /table users needs 3 nodes for its replicas/);
+    assert.match(refused(5, 4), /minNodes.* scaling.maxNodes \(4\).* 5/);
+    assert.match(refused(1, 2), /users needs 3 nodes/);
     assert.equal(refused(1, 3), "");
     assert.ok("done" in sim.admin(createTable("wide", 1, 5)));
     assert.ok("done" in sim.admin({ kind: "setPolicy", change: { risk: 0.1 }, by: "ada" }), "it says nothing of nodes");

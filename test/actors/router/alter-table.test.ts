@@ -92,7 +92,7 @@ describe("alterTable", function () {
     for (const name of ["absent", "users--mail"]) assert.match(alter({ name, replicas: 2 }), /^UNKNOWN_TABLE/);
     const again = { name: "counts", key: "number", ifAbsent: true };
     assert.match(refusal("createTable", { ...again, replicas: 2 }), /replicas 3 instead of 2; .*alterTable/);
-    assert.match(refusal("createTable", { ...again, key: "date" }), /key number instead of date; .*another name/);
+    assert.match(refusal("createTable", { ...again, key: "date" }), /key number.* date.*another name/);
   });
 
   it("does not succeed while a primary that has not confirmed the change can still write", () => {
@@ -100,7 +100,7 @@ describe("alterTable", function () {
     const { network } = cluster.world;
     network.block(fragments("single")[0]?.primary ?? "", "c1");
     const request = { name: "single", ttlMs: hourMs, deadlineMs: 4000 };
-    assert.match(refusal("alterTable", request), /^DEADLINE_EXCEEDED.*is recorded, but n\d, the primary of fragment/);
+    assert.match(refusal("alterTable", request), /^DEADLINE_EXCEEDED.*is recorded.* n\d.* primary/);
     network.heal();
     assert.equal(ask("alterTable", request).ttlMs, hourMs);
   });

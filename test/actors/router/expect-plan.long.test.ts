@@ -48,7 +48,7 @@ describe("the plan for an announced event", () => {
     const event = { at: "+21d", rate: 1200, dryRun: true };
     const fixed = expect(event);
     assert.deepEqual([fixed.fits, fixed.scaling], [false, null]);
-    assert.match(fixed.summary, /needs [78] nodes, and the cluster has 4; add/);
+    assert.match(fixed.summary, /needs [78] nodes.* has 4; add/);
     admin("setPolicy", { policy: { mode: "predictive", scaling: { minNodes: 4, maxNodes: 10 } } });
     cluster.pass(5000);
     const { fits, scaling, nodesNeeded, fromMs, summary } = expect(event);

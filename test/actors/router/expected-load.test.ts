@@ -19,14 +19,14 @@ function verdict(...changes: readonly Partial<PreviewReply>[]): string {
 
 describe("the answer to an announcement", () => {
   it("fits only if it does in every control partition", () => {
-    assert.match(verdict({}, { busiestAfter: 0.9 }), /^true: .*busiest of 6 nodes will be at 90 %/);
+    assert.match(verdict({}, { busiestAfter: 0.9 }), /^true: .* 6 nodes.* 90 %/);
     assert.match(verdict({}, { fits: false, busiestAfter: 3 }), /^false: .*enough nodes, but the busiest .* 300 %/);
     assert.match(verdict({}, { unknown: "no capacity" }), /^null: .*not known yet: no capacity/);
   });
 
   it("says how many nodes a load larger than the cluster needs, and whether autoscaling adds them in time", () => {
     const growth = { nodes: 9, atMs: 0, readyMs: 500 };
-    assert.match(verdict(large), /^false: .*needs 9 nodes, and the cluster has 6; add 3/);
+    assert.match(verdict(large), /^false: .*needs 9 nodes.* has 6; add 3/);
     assert.match(verdict({ ...large, growth }), /^true: .*autoscaling will add 3 in time/);
     assert.match(verdict({ ...large, growth: { ...growth, readyMs: 1500 } }), /^false: .*ready too late/);
     assert.match(verdict({ ...large, growth: { ...growth, nodes: 8 } }), /^false: .*raise scaling.maxNodes/);

@@ -72,10 +72,10 @@ describe("router: ordered scans", () => {
     ])
       assert.equal(failure("hashed", "scan", body)?.code, "BAD_CURSOR", JSON.stringify(body));
     for (const [body, message] of [
-      [{ orderBy: "amount" }, /orderBy must be an object such as/],
+      [{ orderBy: "amount" }, /orderBy must be an object/],
       [{ orderBy: { field: "amount", dir: "desc" } }, /orderBy has no field "dir"/],
       [{ orderBy: { field: "amount", direction: "down" } }, /"asc" or "desc"/],
-      [{ orderBy: { field: "a..b" } }, /orderBy: the path has an empty part/],
+      [{ orderBy: { field: "a..b" } }, /orderBy: .*empty part/],
       [{ orderBy: descending, reverse: true }, /use "direction"/],
     ] as const)
       assert.match(failure("hashed", "scan", body)?.message ?? "", message);

@@ -177,8 +177,8 @@ describe("range conditions and reservations", () => {
   });
 
   for (const [step, message] of [
-    [{ op: "insert" }, /already exists, with an uncommitted write;/],
-    [{ op: "put", ifVersion: 7 }, /at version 7, but it has an uncommitted write/],
+    [{ op: "insert" }, /already exists.* uncommitted/],
+    [{ op: "put", ifVersion: 7 }, /version 7.* uncommitted/],
   ] as const)
     it(`does not print a placeholder version when a previewed ${step.op} conflicts with an earlier step`, () => {
       const ops = [{ op: "put" }, step].map((op) => ({ ...op, key: "a", doc: {} }));

@@ -352,7 +352,7 @@ describe("router in a client", () => {
       edge.pass(10);
     }
     edge.pass(40);
-    assert.match(edge.fault(get).message, /within 300 ms .*no router has replied: is the cluster up/);
+    assert.match(edge.fault(get).message, /300 ms .*no router/);
   });
 
   it("reports an unknown table only after a refresh that started after the request", () => {

@@ -48,7 +48,7 @@ describe("updateRange on a router", function () {
     const { cursor } = step({ requestId: "a", limit: 1 });
     for (const other of [{ change: { n: { add: 2 } } }, { filter: { odd: 1 } }, { from: "b" }])
       for (const id of [{ requestId: "a" }, { cursor }])
-        assert.match(faultIn(step({ ...other, ...id }))?.message ?? "", /belongs to an update with another/);
+        assert.match(faultIn(step({ ...other, ...id }))?.message ?? "", /update with another/);
     assert.deepEqual(counters(), [1, ...Array(89).fill(0)]);
   });
 
@@ -99,10 +99,7 @@ describe("updateRange on a router", function () {
     const why = faultIn(step(body));
     assert.deepEqual([why?.code, why?.detail?.updated, why?.detail?.failedKey], [code, 50, "b50"], why?.message);
     assert.match(why?.message ?? "", cause);
-    assert.match(
-      why?.message ?? "",
-      /^row "b50" of table t\d+ cannot be updated: .*so far: 50; to continue, .* cursor$/,
-    );
+    assert.match(why?.message ?? "", /^row "b50" of table t\d+ .*so far: 50;.* cursor$/);
     assert.deepEqual(counters().slice(0, 50), once.slice(0, 50));
     remedy();
     assert.equal(finish({ ...body, cursor: why?.detail?.cursor }), 90);

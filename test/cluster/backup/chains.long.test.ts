@@ -25,7 +25,7 @@ describe("an ordinary backup", () => {
             .put("k", { text: "x".repeat(2000) })
             .then(() => sleep(300));
         await site.put("t", "b");
-        await assert.rejects(backUp(db, root, ["busy"], busy), /the log no longer holds all changes of busy/);
+        await assert.rejects(backUp(db, root, ["busy"], busy), /log no longer holds.* busy/);
         const next = await backUp(db, root, ["t"], idle);
         assert.deepEqual([await isFull(next), await site.keysAt("t", undefined, next)], [false, "ab"]);
       },

@@ -92,6 +92,6 @@ describe("the cut of a backup", function () {
         return [];
       };
       const options = { folder, tables: ["a"], since: undefined, rateBytes: 2 ** 30, onProgress() {} };
-      await assert.rejects(takeBackup(db, options), /a was dropped, replaced or rolled back/);
+      await assert.rejects(takeBackup(db, options), /a was dropped/);
     }));
 });

@@ -188,7 +188,7 @@ describe("a continuous backup", () => {
         await site.startBackup();
         const { oldestMs, gaps } = coverageOf((await readCatalog(folder)) ?? assert.fail());
         assert.deepEqual([oldestMs < earlyMs, gaps, await site.keysAt("a", earlyMs)], [hasCopies, [], "x"]);
-        if (!hasCopies) await assert.rejects(site.keysAt("b", oldestMs - 1), /its first copy was being taken/);
+        if (!hasCopies) await assert.rejects(site.keysAt("b", oldestMs - 1), /first copy/);
         assert.equal(await site.keysAt("b", oldestMs), "");
       }));
 

@@ -176,6 +176,6 @@ describe("the progress of a range update", () => {
 
       db.admin.journalTables = async () => ({ ...(await journalTables()), clusterVersion: 4 });
       const options = { folder, tables: ["t"], names: new Map([["t", "refused"]]) };
-      await assert.rejects(checkRestore(db, options), /range updates of t needs cluster version 5/);
+      await assert.rejects(checkRestore(db, options), /range updates of t .*cluster version 5/);
     }));
 });

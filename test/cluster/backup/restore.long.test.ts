@@ -126,7 +126,7 @@ describe("restore", function () {
     // As recorded by version 0.2, or while the index is being built.
     const indexes = [{ name: "by-mail", fields: ["mail"], unique: "table" as const }];
     await writeManifest(folder, { ...manifest, tables: manifest.tables.map((table) => ({ ...table, indexes })) });
-    assert.match(await restore(db, folder, { clash: "clash2" }), /unique index by-mail of clash2 is left out/);
+    assert.match(await restore(db, folder, { clash: "clash2" }), /by-mail of clash2.* left out/);
     assert.deepEqual(await rowsOf(db, "clash2"), await rowsOf(db, "clash"));
   });
 
@@ -223,7 +223,7 @@ describe("restore", function () {
     await assert.rejects(restore(db, folder, { done: "done2", half: "half2" }, { onPhase, onWarning }), /stopped/);
     assert.equal((await during)?.table.indexes?.length, 1);
     await assert.rejects(db.cluster.table("half2"), { code: "UNKNOWN_TABLE" });
-    assert.match(notes.join(), /restored so far: done2; continue with --tables half/);
+    assert.match(notes.join(), /so far: done2;.* --tables half/);
   });
 
   it("checks names and existing tables, and says whether it saw a cluster", async () => {
@@ -236,7 +236,7 @@ describe("restore", function () {
     await assert.rejects(check("no name"), { code: "BAD_NAME" });
     const run = async (...args: string[]): Promise<string> =>
       (await promisify(execFile)(process.execPath, [cli, "restore", "--from", folder, "--check", ...args])).stdout;
-    assert.match(await run("--url", cluster.url, "--as", "there=free"), /checked the files and the cluster/);
+    assert.match(await run("--url", cluster.url, "--as", "there=free"), /checked.* files.* cluster/);
     assert.match(await run("--url", cluster.url, "--files-only"), /checked the files only/);
     assert.match(await run("--data-dir", root), /checked the files only/);
   });

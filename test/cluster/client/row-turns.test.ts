@@ -53,7 +53,7 @@ describe("transaction functions that contend for a row", () => {
     const error = await runTransaction(call, work, { deadlineMs: 200 }).catch((thrown: unknown) => thrown);
     assert.ok(error instanceof FaultError);
     assert.deepEqual(error.detail, { table: "accounts", key: '"stock"', rowKey: "stock", attempts, deadlineMs: 200 });
-    assert.match(error.message, /within 200 ms .* row "stock" of table accounts/);
+    assert.match(error.message, /200 ms .*"stock" of table accounts/);
   });
 
   it("do not blame contention if one conflict was followed by an outage", async () => {

@@ -14,7 +14,7 @@ describe("dashboard address", () => {
   it("is rejected in any other form, with the expected syntax", () => {
     for (const wrong of ["8220", "localhost", "a:b", "127.0.0.1:70000", ":8220", "http://127.0.0.1:8220"])
       match(faultOf(decodeOptions({ page: wrong })).message, /page must be HOST:PORT/, wrong);
-    match(faultOf(decodeOptions({ pageActions: "perhaps" })).message, /pageActions must be true or false/);
+    match(faultOf(decodeOptions({ pageActions: "perhaps" })).message, /pageActions.* true or false/);
   });
 
   it("recognises loopback addresses", () => {

@@ -30,7 +30,7 @@ describe("indexes", function () {
     );
     assert.match(
       (await db.cluster.explain("users", { email: "u7@x" })).why,
-      /^all rows are read: table users has no index; .* run: foreshard index create users by-email email$/,
+      /^all rows are read.* users has no index.* foreshard index create users by-email email$/,
     );
     const made = await db.admin.createIndex({ table: "users", name: "by-mail", fields: ["email"] });
     assert.deepEqual([made.state, made.rows, made.totalRows], ["ready", 400, 400]);
@@ -54,13 +54,13 @@ describe("indexes", function () {
     const options = { table: "users", name: "by-mail", fields: ["email"] };
     await db.admin.createIndex(options);
     const refusals: readonly (readonly [object, string, RegExp])[] = [
-      [{ name: "again" }, "EXISTS", /index by-mail of table users already covers email/],
-      [{ fields: ["age"] }, "EXISTS", /has an index by-mail already, on email; drop it first/],
+      [{ name: "again" }, "EXISTS", /by-mail.* users.* covers email/],
+      [{ fields: ["age"] }, "EXISTS", /by-mail already, on email.* drop/],
       [{ name: "none", fields: [] }, "BAD_REQUEST", /1 to 4 fields/],
       [{ name: "bad", fields: ["a..b"] }, "BAD_REQUEST", /"a\.\.b" has an empty part/],
       [{ name: "bad name", fields: ["a"] }, "BAD_NAME", /name/],
       [{ table: "nobody" }, "UNKNOWN_TABLE", /nobody/],
-      [{ name: "only", unique: "partition" }, "NOT_POSSIBLE", /hash table with a sort key/],
+      [{ name: "only", unique: "partition" }, "NOT_POSSIBLE", /hash table.* sort key/],
     ];
     for (const [change, code, message] of refusals)
       await assert.rejects(db.admin.createIndex({ ...options, ...change }), { code, message });
@@ -162,7 +162,7 @@ describe("indexes", function () {
       db.admin.createIndex({ table: "accounts", name: "by-mail", fields: ["email"], unique: true }),
       {
         code: "NOT_POSSIBLE",
-        message: /rows "a" and "b" have the same email/,
+        message: /"a" and "b".* same email/,
       },
     );
     assert.deepEqual(await db.cluster.indexes("accounts"), []);

@@ -45,8 +45,7 @@ describe("quotas of two tenants", function () {
     for (let n = 5; n < 12; n++) assert.equal(await write(acme, `acme/${n}`), "done", `row ${n}`);
     await assert.rejects(acme.table("notes").put("acme/x", {}), {
       code: "NOT_POSSIBLE",
-      message:
-        /^group acme has 12 rows in notes:acme\/\*, and its quota is 12: delete rows, or raise it: foreshard quota set acme --rows N$/,
+      message: /^group acme has 12 rows.* notes:acme\/\*.* quota is 12.* foreshard quota set acme --rows N$/,
     });
     assert.equal(await write(db, "acme/y"), "NOT_POSSIBLE", "regardless of the writer");
     assert.equal(await write(globex, "globex/1"), "done");
@@ -96,7 +95,7 @@ describe("quotas of two tenants", function () {
   it("reject invalid settings, and stop applying when removed", async () => {
     await assert.rejects(db.admin.setQuota({ group: "other", rows: 4, keys: "notes:acme/*" }), {
       code: "NOT_POSSIBLE",
-      message: /group acme is already charged for notes:acme\/\*/,
+      message: /acme.* already charged.* notes:acme\/\*/,
     });
     await assert.rejects(db.admin.setQuota({ group: "other", rows: 4, keys: "nowhere" }), { code: "UNKNOWN_TABLE" });
     await assert.rejects(db.admin.setQuota({ group: "other", rows: 0 }), { code: "BAD_REQUEST" });

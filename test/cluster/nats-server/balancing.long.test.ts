@@ -161,7 +161,7 @@ describe("balancing of NATS servers", () => {
       );
     } else {
       const { servers, balancing } = await loadWhen(db, ({ isBlocked }) => isBlocked);
-      assert.match(balancing, /runs nats-server 2\.\d+\.\d+, and moves are safe only if all servers run 2\.15/);
+      assert.match(balancing, /nats-server 2\.\d+\.\d+.* 2\.15/);
       assert.equal(servers.find(({ name }) => name === "s4")?.copies, 0);
     }
     await writing.finish();

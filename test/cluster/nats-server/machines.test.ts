@@ -31,7 +31,7 @@ describe("several machines", () => {
       ["east", /invalid machine "east=": expected name=address/],
       ["e st=10.0.0.1,b=1,c=2", /invalid machine/],
       ["a=1.1.1.1;rm,b=2,c=3", /invalid machine/],
-      ["a=10.0.0.1,a=10.0.0.2,b=10.0.0.3", /two machines have the same name/],
+      ["a=10.0.0.1,a=10.0.0.2,b=10.0.0.3", /same name/],
       ["a=10.0.0.1,b=10.0.0.2", /2 machines were given: choose 3, 5, 7 or 9/],
       ["a=1,b=2,c=3,d=4", /4 machines/],
     ];

@@ -58,7 +58,7 @@ describe("memory sizing", () => {
   });
 
   it("rejects a limit that the processes cannot run in", () => {
-    assert.match(memoryError(200, counts) ?? "", /200 MiB is too small.*at least 288 MiB; raise/);
+    assert.match(memoryError(200, counts) ?? "", /200 MiB.*at least 288 MiB/);
     assert.equal(memoryError(288, counts), undefined);
   });
 

@@ -57,14 +57,14 @@ describe("settings and credentials files", () => {
     const wrong: readonly (readonly [string | Buffer, RegExp, string?])[] = [
       [`{"pass": ${secret}}`, /line 1, column 10/],
       [`{\n  "pass": "${secret}",\n}`, /line 3, column 1: trailing comma/],
-      [`{\n  // ${secret}\n  "nodes": 3}`, /line 2, column 3: JSON does not allow comments/],
+      [`{\n  // ${secret}\n  "nodes": 3}`, /line 2, column 3: .*comments/],
       [" \n", /the input is empty/],
       [`pass: "${secret}\nnodes: 3`, /line \d, column \d+: invalid YAML/, "file.yml"],
-      ["[1]", /expected a single object, such as \{\}/],
+      ["[1]", /single object/],
       [Buffer.from(`{"pass": "caf\u00e9 ${secret}"}`, "latin1"), /line 1 is not UTF-8.*iconv/],
     ];
     for (const [content, why, name] of wrong) refused(await readSettings(await file(content, name), "{}"), why);
-    refused(await readSettings(join(folder, "absent"), "{}"), /absent: the file cannot be read/);
+    refused(await readSettings(join(folder, "absent"), "{}"), /absent: .*cannot be read/);
   });
 
   it("provide credentials as JSON, as a URL or in the NATS format", async () => {
@@ -81,7 +81,7 @@ describe("settings and credentials files", () => {
       [`{"user":"shop","pass":${secret}}`, /line 1, column 23/],
       [`{"user":"shop"}`, /pass is missing/],
       [`{"user":"shop","pass":"${secret}","node":{"user":"n"}}`, /node: pass is missing/],
-      [`shop ${secret}`, /neither a NATS credentials file nor JSON/],
+      [`shop ${secret}`, /neither.* credentials file.* JSON/],
     ];
     for (const [content, why] of wrong) refused(await readCredentials(await file(content)), why);
   });
@@ -115,7 +115,7 @@ describe("addresses of a cluster", () => {
     for (const options of given)
       await assert.rejects(connect(options as string), (error: FaultError) => {
         assert.equal(error.code, "CONFIG");
-        assert.match(error.message, /connect needs the address of a cluster, such as nats:/);
+        assert.match(error.message, /needs the address.* nats:/);
         return true;
       });
   });

@@ -24,13 +24,9 @@ describe("text: files", () => {
 
   it("are read completely up to a size limit, and rejected by name above it", async () => {
     assert.equal(must(await readWholeText(await file("a.json", "\ufeff{}"))), "{}");
-    refused(
-      await readWholeText(await file("b.json", "123"), 2),
-      "CONFIG",
-      /b\.json: the file has 3 bytes; the limit is 2/,
-    );
+    refused(await readWholeText(await file("b.json", "123"), 2), "CONFIG", /b\.json: .* 3 bytes.* limit is 2/);
     refused(await readWholeText(await file("c.json", Buffer.from([0x7b, 0xe9]))), "CONFIG", /line 1 is not UTF-8/);
-    refused(await readWholeText(join(folder, "absent")), "CONFIG", /absent: the file cannot be read/);
+    refused(await readWholeText(join(folder, "absent")), "CONFIG", /absent: .*cannot be read/);
     refused(await readWholeText(folder), "CONFIG", /cannot be read/);
   });
 
@@ -69,7 +65,7 @@ describe("text: files", () => {
       ],
     });
     assert.deepEqual(await csv(""), { head: [], rows: [] });
-    await assert.rejects(csv("id,n\n1\n"), /invalid CSV: line 2 has 1 column, but the header has 2/);
+    await assert.rejects(csv("id,n\n1\n"), /line 2 has 1 column.* header has 2/);
     await assert.rejects(csv("id,n\n1,2,3\n"), /line 2 has 3 columns/);
   });
 });

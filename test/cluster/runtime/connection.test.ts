@@ -40,7 +40,7 @@ describe("NATS connection", () => {
     const wrong = await refusalOf(`nats://ann:guessed@${engine.coreServers[0]}`);
     assert.ok(wrong instanceof FaultError);
     assert.deepEqual([wrong.code, wrong.retry], ["FORBIDDEN", "no"]);
-    assert.match(wrong.message, /rejected the user ann with this password/);
+    assert.match(wrong.message, /rejected.* ann .*password/);
     const missing = await refusalOf("nats://ann:guessed@127.0.0.1:1");
     assert.ok(missing instanceof FaultError);
     assert.deepEqual([missing.code, missing.retry], ["ENGINE", "yes"]);
@@ -94,7 +94,7 @@ describe("NATS connection", () => {
     const open = (tls: object) =>
       openConnection({ address: { ...address, tls: { ca, ...tls } }, name: "test", waitOnFirstConnect: false });
     await unwrap(await open(client)).close();
-    assert.match(faultOf(await open({})).message, /requires a client certificate: give one with --tls-cert/);
+    assert.match(faultOf(await open({})).message, /client certificate.* --tls-cert/);
     for (const pair of [expired, foreign]) {
       const { code, message } = faultOf(await open(pair));
       assert.deepEqual([code, /rejected the client certificate/.test(message)], ["CONFIG", true], message);

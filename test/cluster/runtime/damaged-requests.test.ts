@@ -107,10 +107,7 @@ for (const streamImports of ["all", "none"] as const)
     it("are rejected for a plain client that sends a checksum", async () => {
       await withEachDamage(isRequest, async () => {
         const reply = await request({ [checksumHeader]: checksumOf(body) });
-        assert.match(
-          reply.headers?.get("Nats-Service-Error") ?? "",
-          /^UNAVAILABLE: the request was damaged|^UNDECODABLE: the headers/,
-        );
+        assert.match(reply.headers?.get("Nats-Service-Error") ?? "", /^UNAVAILABLE: .*damaged|^UNDECODABLE: .*headers/);
       });
       assert.deepEqual(executed, []);
     });

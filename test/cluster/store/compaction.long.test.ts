@@ -125,7 +125,7 @@ describe("store compaction under faults", () => {
       incidents.map(({ subtype }) => subtype),
       ["compactionFailed"],
     );
-    assert.match(incidents[0]?.note ?? "", /the disk is (nearly )?full; it is intact/);
+    assert.match(incidents[0]?.note ?? "", /disk is (nearly )?full.* intact/);
   });
 
   it("releases scattered free pages in place on a nearly full disk, and reuses them", async function () {

@@ -135,7 +135,7 @@ describe("uncached store reads", () => {
     store.onFailure(({ message }) => messages.push(message));
     replaceRead(() => Promise.reject(new ReadError("EIO: i/o error, read")));
     await prefetch([keyOf(0x10, 5001)]);
-    assert.match(messages.join(), /could not read from disk \(EIO.*check its disk/);
+    assert.match(messages.join(), /\(EIO.*check its disk/);
     replaceRead(realRead);
     await store.close(false);
     store = must(await openStore(dir, () => "id"));

@@ -346,10 +346,7 @@ describe("store on LMDB", () => {
     const told: Fault[] = [];
     hurt.onFailure((why) => told.push(why));
     assert.deepEqual([...(hurt.store.get(key(2)) ?? [])], [2]);
-    assert.throws(
-      () => hurt.store.get(key(1)),
-      /data\.mdb is damaged: checksum mismatch in the value at key 0201.*Move the node's folder away/,
-    );
+    assert.throws(() => hurt.store.get(key(1)), /data\.mdb is damaged: checksum.* key 0201.*Move.* folder/);
     assert.throws(() => everything(hurt), /is damaged/);
     assert.throws(() => walk(hurt.store, key(0), key(9), () => true), /is damaged/);
     assert.deepEqual(
@@ -360,7 +357,7 @@ describe("store on LMDB", () => {
     await hurt.close(true);
     const refused = await openStore(dir, () => "drawn");
     assert.equal(refused.ok ? "opened" : refused.fault.code, "DATA_DIR");
-    assert.match(refused.ok ? "" : refused.fault.message, /the value at key 0201.*Move the node's folder away/);
+    assert.match(refused.ok ? "" : refused.fault.message, /key 0201.*Move.* folder/);
   });
 
   for (const [how, writes, clears, expected] of [

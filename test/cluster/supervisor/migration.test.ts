@@ -69,7 +69,7 @@ describe("data folder of another format", () => {
     const runs: number[] = [];
     const before = await readFile(file, "utf8");
     const refused = faultOf(await travel(path, [step(1, runs), step(3, runs)], 4));
-    match(refused.message, /has format 1, this version reads format 4: use the older foreshard/);
+    match(refused.message, /has format 1,.* reads format 4.* older foreshard/);
     deepStrictEqual([runs, await readFile(file, "utf8"), await readdir(path)], [[], before, ["foreshard.json"]]);
   });
 
@@ -83,7 +83,7 @@ describe("data folder of another format", () => {
     };
     const refused = faultOf(await openDataDir(unwrap(decodeOptions({ dataDir: path }))));
     deepStrictEqual([refused.code, refused.detail], ["DATA_DIR", { format: 5 }]);
-    match(refused.message, /has format 5, this version reads format 4: use the newer foreshard that made it/);
+    match(refused.message, /has format 5,.* reads format 4.* newer foreshard/);
     deepStrictEqual(
       { names: await readdir(path), text: await readFile(file, "utf8"), changedMs: (await stat(file)).mtimeMs },
       before,

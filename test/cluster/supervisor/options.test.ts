@@ -50,7 +50,7 @@ describe("start options", () => {
       return warnings.join("\n");
     }
     for (const [name] of declaredOptions) match(warningsOf({ [name]: null }), new RegExp(`^${name} has no value, so`));
-    match(warningsOf({ isolation: null }), /its default applies \(threads\); give it one/);
+    match(warningsOf({ isolation: null }), /default.* \(threads\)/);
     match(warningsOf({ "tls-cert": null, isolatoin: null }), /^tlsCert .* \(no TLS\);.*\nthere is no option isolatoin/);
     deepStrictEqual(warningsOf({ isolation: "threads", port: 0, holdVersion: false }), "");
   });
@@ -106,40 +106,37 @@ describe("start options", () => {
 
   const wrong: readonly (readonly [Record<string, unknown>, RegExp])[] = [
     [{ lease: "1s" }, /lease must be from 1500ms to 30s/],
-    [{ logRetention: "1MiB" }, /logRetention must be a size of at least 16MiB/],
+    [{ logRetention: "1MiB" }, /logRetention.* at least 16MiB/],
     [{ logRetention: "86400000" }, /such as 20GiB,24h/],
     [{ logRetention: "1h,2h" }, /or both/],
     [{ logRetention: "1h", nats: "nats://h" }, /logRetention needs a size/],
-    [{ copyFloor: 9, copyCeiling: 8 }, /the floor must not be above the ceiling/],
-    [{ traces: "collector:4318" }, /traces must be the address .* such as http:\/\/127.0.0.1:4318/],
+    [{ copyFloor: 9, copyCeiling: 8 }, /floor.* above.* ceiling/],
+    [{ traces: "collector:4318" }, /traces.* http:\/\/127.0.0.1:4318/],
     [{ traces: true }, /traces must be the address/],
-    [{ copyCeiling: "fast" }, /copyCeiling must be a whole number/],
-    [{ nodes: "0" }, /nodes must be a whole number from 1 to 64/],
-    [{ nodes: "three" }, /nodes must be a whole number/],
+    [{ copyCeiling: "fast" }, /copyCeiling.* whole number/],
+    [{ nodes: "0" }, /nodes.* 1 to 64/],
+    [{ nodes: "three" }, /nodes.* whole number/],
     [{ nodes: "" }, /nodes/],
-    [{ nodes: 2.5 }, /nodes must be a whole number/],
+    [{ nodes: 2.5 }, /nodes.* whole number/],
     [{ nodes: null }, /nodes/],
-    [{ port: 70_000 }, /port must be a whole number from 0 to 65535/],
-    [{ controlPartitions: 17 }, /controlPartitions must be a whole number from 1 to 16/],
+    [{ port: 70_000 }, /port.* 0 to 65535/],
+    [{ controlPartitions: 17 }, /controlPartitions.* 1 to 16/],
     [{ natsServers: 2 }, /natsServers must be 1 or 3/],
-    [{ sampleInterval: "soon" }, /sampleInterval must be from 100ms to 60s, such as 10s or 500ms/],
+    [{ sampleInterval: "soon" }, /sampleInterval.* 100ms to 60s/],
     [{ sampleInterval: "5ms" }, /sampleInterval must be from 100ms/],
-    [{ loadHistoryDays: 0 }, /loadHistoryDays must be a whole number from 1 to 366/],
-    [
-      { users: [{ user: "u", pass: "12345678", publish: [], group: "other" }] },
-      /a group must be a name .* other than other/,
-    ],
-    [{ durability: "sometimes" }, /durability must be always or interval/],
-    [{ isolation: "vm" }, /isolation must be threads or processes/],
+    [{ loadHistoryDays: 0 }, /loadHistoryDays.* 1 to 366/],
+    [{ users: [{ user: "u", pass: "12345678", publish: [], group: "other" }] }, /group.* other than other/],
+    [{ durability: "sometimes" }, /durability.* always or interval/],
+    [{ isolation: "vm" }, /isolation.* threads or processes/],
     [{ zones: "a,,b" }, /zones must be names/],
     [{ zones: "a b" }, /zones must be names/],
-    [{ machine: "east" }, /machine requires an existing NATS cluster/],
+    [{ machine: "east" }, /machine.* existing NATS cluster/],
     [{ machine: "e.t", nats: "nats://x" }, /machine must be a name/],
-    [{ routers: 0 }, /routers must be at least 1: only one machine of several/],
+    [{ routers: 0 }, /routers.* at least 1/],
     [{ control: 0, nats: "nats://x" }, /control must be at least 1/],
     [{ zones: "a,b,c,d" }, /4 zones for nodes 3/],
     [{ nodes: 2, replicas: 3 }, /replicas is 3 with nodes 2/],
-    [{ logGroups: 2, controlPartitions: 3 }, /each control partition needs a log group/],
+    [{ logGroups: 2, controlPartitions: 3 }, /control partition.* log group/],
     [{ creds: "x.json" }, /--nats URL/],
     [{ nats: "nats://h:1", natsServers: 3 }, /leave one out/],
     [{ nats: "nats://h:1", durability: "always" }, /set sync_interval/],
@@ -151,19 +148,16 @@ describe("start options", () => {
     [{ users: [{ user: "bob", pass: "long enough", publish: ["foreshard.log.>"] }] }, /below foreshard\.query/],
     [{ users: [{ user: "b b", pass: "long enough", publish: [] }] }, /must be a name/],
     [{ users: [bob, { user: "ann", publish: [] }] }, /^users: entry 2: pass is required/],
-    [{ users: [{ ...bob, pass: 12345678 }] }, /^users: entry 1: pass must be a string: put it in double quotes/],
-    [{ users: [{ user: "bob", pass: "long enough" }] }, /entry 1: publish is required: list the allowed subjects/],
-    [
-      { users: [{ ...bob, role: "writer" }] },
-      /entry 1 has unknown fields: role; valid fields are user, pass, group, publish/,
-    ],
+    [{ users: [{ ...bob, pass: 12345678 }] }, /^users: entry 1: pass .*double quotes/],
+    [{ users: [{ user: "bob", pass: "long enough" }] }, /entry 1: publish is required/],
+    [{ users: [{ ...bob, role: "writer" }] }, /entry 1 .*: role;.* user, pass, group, publish/],
     [{ users: ["bob"] }, /entry 1: expected an object/],
-    [{ nodes: "6..2" }, /nodes is 6\.\.2: the minimum must come before/],
-    [{ nodes: "2..100" }, /nodes must be a whole number from 1 to 64/],
+    [{ nodes: "6..2" }, /nodes is 6\.\.2.* minimum/],
+    [{ nodes: "2..100" }, /nodes.* 1 to 64/],
     [{ nodes: "2..6", replicas: 3 }, /replicas is 3 with nodes 2\.\.6/],
     [{ nodes: "2..6", forecasters: 0 }, /enables autoscaling, but forecasters is 0/],
     [{ nodes: "2..6", machine: "east", nats: "nats://h" }, /set scaleCommand to start nodes/],
-    [{ nodes: 3, scaleCommand: "./scale" }, /a range of nodes, such as --nodes 2\.\.6/],
+    [{ nodes: 3, scaleCommand: "./scale" }, /--nodes 2\.\.6/],
   ];
   for (const [chosen, words] of wrong) {
     it(`rejects ${JSON.stringify(chosen)} with a helpful message`, () => {

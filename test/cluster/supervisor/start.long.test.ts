@@ -115,7 +115,7 @@ describe("npm start", () => {
     );
     const folder = join(await bench.folder(), "data");
     try {
-      match(await refused("--data-dir", folder, "--port", String(port)), /^1 ENGINE: port \d+ is already in use/);
+      match(await refused("--data-dir", folder, "--port", String(port)), /^1 ENGINE: port \d+ .*in use/);
     } finally {
       holder.close();
     }

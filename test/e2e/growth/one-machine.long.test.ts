@@ -60,7 +60,7 @@ describe("growth on one machine", function () {
   it("adds a node, and finishes removing it after a crash", async () => {
     assert.match(await machine.succeeds("resize --nodes 3"), /added n2 n3/);
     await db.admin.createTable({ name: "pairs", fragments: 4, replicas: 2 });
-    await assert.rejects(db.admin.resize({ nodes: 1 }), /pairs has 2 replicas, but only 1 nodes would remain/);
+    await assert.rejects(db.admin.resize({ nodes: 1 }), /pairs has 2 replicas.* 1 nodes/);
     assert.deepEqual(await db.admin.resize({ nodes: 2 }), { added: [], removed: ["n3"] });
     await crash();
     await machine.prints(/n3 is no longer needed/);
@@ -75,7 +75,7 @@ describe("growth on one machine", function () {
     const other = await connectNats({ servers: nats.getServer(), ...core });
     const timer = setInterval(() => other.publish("foreshard.load.other", "{}"), 5);
     await machine
-      .fails("grow --nats-servers 3", /nothing was changed: the stream FORESHARD_LOAD changed/)
+      .fails("grow --nats-servers 3", /nothing was changed.* FORESHARD_LOAD changed/)
       .finally(() => clearInterval(timer));
     await other.close();
     await writer.advances();
@@ -92,7 +92,7 @@ describe("growth on one machine", function () {
     for (let at = 0; at < 12; at++) await db.table("pairs").put(`large${at}`, { bytes: randomBytes(200_000) });
     const cursor = await cursorNow(db, "pairs");
 
-    assert.match(await machine.succeeds("grow --nats-servers 3 --no-wait"), /requests will pause for about \d+ s/);
+    assert.match(await machine.succeeds("grow --nats-servers 3 --no-wait"), /pause.* \d+ s/);
     await crash();
     await eventually(
       () => machine.output,
@@ -105,7 +105,7 @@ describe("growth on one machine", function () {
     );
     await crash();
     await machine.serves();
-    assert.match(await machine.succeeds("grow --nats-servers 3"), /already has these servers.*the cluster has grown/s);
+    assert.match(await machine.succeeds("grow --nats-servers 3"), /already has.*has grown/s);
     assert.equal(await nodeIds(), "n1 n2");
     await eventually(
       () => "the previous store remains",

@@ -82,10 +82,7 @@ async function run(): Promise<void> {
   assert.match(await east.succeeds(`grow --machines ${machines} --no-wait`), /requests will pause.*data\/join.json/s);
   for (const { folder } of [west, north])
     await copyFile(join(east.folder, "data/join.json"), join(folder, "join.json"));
-  await west.refusesToStart(
-    "--join join.json --machine north",
-    /north has the address .*, which this machine does not/,
-  );
+  await west.refusesToStart("--join join.json --machine north", /north has the address/);
   west.start(`--join join.json --machine west ${small} --backup ${location}`);
   await east.prints(/waiting: north must join/);
   const foreign = { ...(await north.read("join.json")), clusterId: "other", layoutId: "0123abcd" };

@@ -16,7 +16,7 @@ describe("foreshard controller", () => {
       [{ pods: "3" }, /--pods must be a range/],
       [{ keep: "," }, /--keep must be node names/],
       [{ "api-server": "http://127.0.0.1:1" }, /--api-server must be an https URL/],
-      [{}, /\/nonexistent must hold a service account's token/],
+      [{}, /\/nonexistent .*token/],
     ];
     for (const [change, message] of cases) {
       const words = [

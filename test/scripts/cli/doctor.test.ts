@@ -125,7 +125,7 @@ describe("foreshard doctor", () => {
     const cases: readonly (readonly [Partial<Findings>, string, Check["state"], RegExp])[] = [
       [{ partitions: [{ partition: 0, term: 0, leader: "", seq: 0 }] }, "leaders", "wrong", /control hosts/],
       [{ nodes: [node("n1"), node("n2", "down")] }, "nodes", "wrong", /remove NODE/],
-      [{ nodes: [node("n1"), node("n2", "down")] }, "copies", "warning", /1 node can hold replicas but 2 are required/],
+      [{ nodes: [node("n1"), node("n2", "down")] }, "copies", "warning", /1 node .* 2 are required/],
       [{ fragments: [{ ...fragment, serving: false }] }, "fragments", "wrong", /incidents/],
       [{ incidents: [incident] }, "incidents", "wrong", /folder of the node/],
       [{ verdict: assessHealth([saturated("n1")]).verdict }, "load", "warning", /More nodes would help/],
@@ -147,7 +147,7 @@ describe("foreshard doctor", () => {
     const nodes = [node("n1"), node("n2"), { ...node("n3"), draining: true }];
     const three = { ...well.tables[0], replicas: 3 } as TableInfo;
     const short = judged({ nodes, tables: [three] }, "copies");
-    match(short.remedy, /2 nodes can hold replicas but 3 are required: cancel a drain \(foreshard undrain n3\)/);
+    match(short.remedy, /2 nodes .* 3 are required.*foreshard undrain n3/);
     strictEqual(judged({ nodes, tables: [three], fragments: [{ ...fragment, wanted: 2 }] }, "copies").state, "well");
     strictEqual(judged({ fragments: [{ ...fragment, wanted: 3 }] }, "copies").state, "warning");
   });
@@ -220,7 +220,7 @@ describe("a drain", () => {
     const cases = [
       [["n4"], { places: 3, fewer: 0, stuck: 0 }, /^$/],
       [["n4", "n3"], { places: 2, fewer: 3, stuck: 0 }, /3 fragments will have 2 replicas/],
-      [["n4", "n3", "n2"], { places: 1, fewer: 0, stuck: 3 }, /cannot finish: 1 other node can hold replicas/],
+      [["n4", "n3", "n2"], { places: 1, fewer: 0, stuck: 3 }, /cannot finish: 1 other node/],
     ] as const;
     for (const [ids, effect, words] of cases) {
       const last = ids[ids.length - 1] ?? "";

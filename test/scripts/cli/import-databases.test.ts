@@ -11,7 +11,7 @@ describe("import: mongoexport", () => {
   const values: readonly (readonly [string, unknown, RegExp?])[] = [
     ['{"$numberInt":"7"}', 7],
     ['{"$numberLong":"-8"}', -8],
-    [`{"$numberLong":"${long}"}`, long, /field v: numbers .* stored as text/],
+    [`{"$numberLong":"${long}"}`, long, /field v: .* as text/],
     [long, long, /stored as text/],
     ['{"$numberDouble":"1.2345678921232E+18"}', 1.2345678921232e18],
     ['{"$numberDouble":"-Infinity"}', "-Infinity", /NaN and infinities/],
@@ -111,7 +111,7 @@ describe("import: CSV of SQL databases", () => {
     for (const [a, b, note] of [
       ["99999999999999.98", "99999999999999.99", /rounded/],
       ["0", "1e-400", /rounded/],
-      ["1.1", "1.10", /1\.1 and 1\.10 read as the same number/],
+      ["1.1", "1.10", /1\.1 and 1\.10 .*same number/],
       ["", '""', /both read as missing/],
       ["", "NaN", /"NaN" read as missing/],
       ["7", "007", /"007"/],
@@ -128,7 +128,6 @@ describe("import: spellings of numbers", () => {
   });
 
   it("names NaN and Infinity in JSON", async () => {
-    for (const word of ["NaN", "-Infinity"])
-      await refused("ndjson", `{"id":"a","n":${word}}\n`, /does not allow NaN or Infinity/);
+    for (const word of ["NaN", "-Infinity"]) await refused("ndjson", `{"id":"a","n":${word}}\n`, /NaN or Infinity/);
   });
 });

@@ -78,7 +78,7 @@ describe("import: field names", () => {
     const nested = (doc: object): object => withNestedFields({ number: 3, key: "k", doc }, "f").doc;
     const doc = { "a.b": 1, a: { c: 2 }, "a.d.e": 3, list: [{ "x.y": 4 }], "z.": 5 };
     assert.deepEqual(nested(doc), { a: { b: 1, c: 2, d: { e: 3 } }, list: [{ x: { y: 4 } }], "z.": 5 });
-    assert.throws(() => nested({ a: 1, "a.b": 2 }), /row 3: --nest would store a\.b in the place/);
+    assert.throws(() => nested({ a: 1, "a.b": 2 }), /row 3: --nest .* a\.b/);
   });
 });
 

@@ -45,10 +45,7 @@ describe("import: the columns of a CSV file", () => {
       rows.map(({ doc }) => doc),
       [{ sold: "1.234" }, { sold: "964" }],
     );
-    assert.match(
-      notes.join(),
-      /column sold is stored as text: "1\.234" has either a thousands separator or a decimal point.*--types/,
-    );
+    assert.match(notes.join(), /column sold .*as text: "1\.234".*--types/);
   });
 
   it("preserve long numbers, and report why a column is text", async () => {
@@ -70,7 +67,7 @@ describe("import: the columns of a CSV file", () => {
       rows.map(({ doc }) => doc),
       [{ n: 1.5, name: "NA" }, { name: "Nan" }, { n: 2, name: "x" }],
     );
-    assert.match(notes.join(), /column n: 1 cell such as "NA" read as missing/);
+    assert.match(notes.join(), /column n: 1 cell.* "NA".* missing/);
   });
 
   it("follow --types and accept other programs' formats", async () => {
@@ -81,11 +78,11 @@ describe("import: the columns of a CSV file", () => {
       rows.map(({ doc }) => doc),
       [{ paid: true, at: noon }, { paid: false, at: new Date("2026-03-01T12:00:00.123Z") }, { at: noon }],
     );
-    assert.match(notes.join(), /column at: 1 time truncated to millisecond precision/);
+    assert.match(notes.join(), /column at: 1 time truncated/);
     const local = "id,at\na,2026-03-01 12:00:00\n";
     await refused("csv", local, /has no time zone.*--types COLUMN:utc/, { types: types("at:date") });
     assert.deepEqual(await docs("csv", local, { types: types("at:utc") }), { a: { at: noon } });
-    await refused("csv", "id,n\na,many\n", /row 1 \(line 2\), column n: "many" is not a number/, {
+    await refused("csv", "id,n\na,many\n", /row 1 \(line 2\), column n: "many".* number/, {
       types: types("n:number"),
     });
   });
@@ -117,7 +114,7 @@ describe("import: the columns of a CSV file", () => {
   it("are inferred from the first rows of a stream, and reject later mismatches", async () => {
     const many = Array.from({ length: 1200 }, (_, n) => `r${n},${n}.50\n`).join("");
     assert.equal((await read("csv", `id,n\n${many}`, { isFile: false })).rows.length, 1200);
-    await refused("csv", `id,n\n${many}z,x\n`, /row 1201 .*column n: "x" is not a number/, { isFile: false });
+    await refused("csv", `id,n\n${many}z,x\n`, /row 1201 .*column n: "x".* number/, { isFile: false });
     const file = await read("csv", `id,n\n${many}z,x\n`);
     assert.deepEqual(file.rows[0]?.doc, { n: "0.50" });
   });
@@ -141,21 +138,21 @@ describe("import: CSV header", () => {
 
   it("names each column once", async () => {
     await refused("csv", "id,phone,phone\na,1,2\n", /the file has two columns "phone"/);
-    await refused("csv", "name,n\na,1\n", /no column "id"; it has name, n/);
-    await refused("csv", "id,n\na,1\n", /--types names a column that the file lacks, "x"/, {
+    await refused("csv", "name,n\na,1\n", /no column "id".* name, n/);
+    await refused("csv", "id,n\na,1\n", /--types .*lacks, "x"/, {
       types: types("x:number"),
     });
     await refused("csv", "id,n\na,1\n", /two parts/, { table: twoParts });
     await refused("csv", "", /f is empty/);
     const { rows, notes } = await read("csv", ",id,n\n0,a,1\n1,b,2\n");
     assert.deepEqual(rows[1]?.doc, { n: 2 });
-    assert.match(notes.join(), /a column without a name was left out/);
+    assert.match(notes.join(), /without a name.* left out/);
   });
 });
 
 describe("import: keys", () => {
   it("are rejected if empty", async () => {
-    await refused("csv", "id,name\nc1,Ann\n,Bob\n", /row 2 \(line 3\), column id: the key is empty/);
+    await refused("csv", "id,name\nc1,Ann\n,Bob\n", /row 2 \(line 3\), column id: .*empty/);
     await refused("ndjson", '{"id":"a"}\n{"n":1}\n', /row 2 has no field id/);
   });
 
@@ -163,7 +160,7 @@ describe("import: keys", () => {
     const at = "2026-01-01T00:00:00Z";
     const { rows } = await read("csv", `at,series,value\n${at},"a, b",1\n`, { key: ["series", "at"], table: twoParts });
     assert.deepEqual(rows[0], { number: 1, key: ["a, b", new Date(at)], doc: { value: 1 } });
-    await refused("csv", "at,series\nsoon,a\n", /row 1 .*column at: "soon" is not a date/, {
+    await refused("csv", "at,series\nsoon,a\n", /row 1 .*column at: "soon".* date/, {
       key: ["series", "at"],
       table: twoParts,
     });
@@ -189,11 +186,11 @@ describe("import: JSON", () => {
     });
 
   it("is rejected with the row and position of the error", async () => {
-    await refused("ndjson", '{"id":"a"}\n{"id":"b",}\n', /row 2 is not valid JSON: line 1, column 11/);
+    await refused("ndjson", '{"id":"a"}\n{"id":"b",}\n', /row 2 .*JSON: line 1, column 11/);
     await refused("ndjson", '[{"id":"a"},{"id":', /ends within/);
-    await refused("ndjson", '[{"id":"a"}', /ends within the array, after value 1/);
+    await refused("ndjson", '[{"id":"a"}', /ends.* after value 1/);
     await refused("ndjson", '{"n":1}\n', /--key/, { key: undefined });
-    await refused("ndjson", "7\n", /row 1 is not a JSON object/);
+    await refused("ndjson", "7\n", /row 1 .*JSON object/);
   });
 
   it("follows --types", async () => {

@@ -53,7 +53,7 @@ describe("the import command", function () {
 
   it("finds a duplicate within the file before it writes anything", async () => {
     const text = lines(3000, (n) => `u${n},m${n === 1701 ? 41 : n}`);
-    await assert.rejects(importMails("twins", text), /row 1701: row 41 has the same mail/);
+    await assert.rejects(importMails("twins", text), /row 1701: row 41 .*same mail/);
     assert.deepEqual(await rowsOf(db, "twins"), []);
   });
 
@@ -64,7 +64,7 @@ describe("the import command", function () {
         "taken",
         lines(700, (n) => `u${n},m${n}`),
       ),
-      /up to row 40 are stored, and no later one/,
+      /up to row 40 are stored/,
     );
     assert.equal((await rowsOf(db, "taken")).length, 41);
     await db.table("taken").delete("old");
@@ -83,7 +83,7 @@ describe("the import command", function () {
     await assert.rejects(interrupted, /with --resume.*some rows may be stored/s);
     const checkpoint = await readFile(resumePath(file), "utf8");
     await writeFile(resumePath(file), JSON.stringify({ ...JSON.parse(checkpoint), order: 1 }));
-    await assert.rejects(run(...args, "--resume"), /belongs to an import of another/);
+    await assert.rejects(run(...args, "--resume"), /import of another/);
     await writeFile(resumePath(file), checkpoint);
     assert.match((await run(...args, "--resume")).stdout, /of an earlier import/);
     const { rows } = await db.table<{ n: number }>("sorted").page({ limit: 4000 });

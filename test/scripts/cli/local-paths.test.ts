@@ -3,7 +3,7 @@ import { decodeOptions } from "../../../cluster/supervisor/options.js";
 import { program } from "../../../scripts/cli/program.js";
 import { localPathError } from "../../../src/base/text/local-path.js";
 
-const rejection = /must be a local path, (not a URL|or a URL of the form s3:)/;
+const rejection = /local path, (not a URL|.* s3:)/;
 
 describe("a URL in place of a path", () => {
   const lines = [

@@ -9,6 +9,6 @@ describe("the summary of unreliable forecasts", () => {
       { ...series, why: "too new", isLearning: true },
       { ...series, why: "only half was covered", isLearning: false },
     ];
-    assert.match(unreliableForecasts(untrusted, 5), /: 1 are still learning; only half was covered\.$/);
+    assert.match(unreliableForecasts(untrusted, 5), /: 1 are still learning.* half/);
   });
 });

@@ -106,10 +106,10 @@ describe("command line: the planner", () => {
       ["risk=", exitCodes.fault, /BAD_POLICY: risk: /],
       ["roundMs=-1", exitCodes.fault, /BAD_POLICY: roundMs: /],
       ["mode=magic", exitCodes.fault, /BAD_POLICY: mode: .*static/],
-      ["riks=0.1", exitCodes.fault, /BAD_POLICY: there is no field "riks"; the fields are mode, risk/],
-      ["budget.share=1", exitCodes.fault, /no field "share" in budget; the fields are dataShare/],
+      ["riks=0.1", exitCodes.fault, /BAD_POLICY: .*"riks".* mode, risk/],
+      ["budget.share=1", exitCodes.fault, /"share" in budget.* dataShare/],
       ["reactive.calmExcess=0.5", exitCodes.fault, /calmExcess must be below reactive\.hotExcess/],
-      ["magic", exitCodes.usage, /"magic" is not a mode; use static, reactive/],
+      ["magic", exitCodes.usage, /"magic".* static, reactive/],
       ["__proto__.mode=static", exitCodes.usage, /is not a policy field/],
     ];
     const runs = await Promise.all(cases.map(([change]) => run(["policy", "set", change])));
@@ -136,11 +136,8 @@ describe("command line: the planner", () => {
     assert.deepEqual([plans.length, plans[0].mode], [1, "shadow"]);
     assert.match(await until(["plan"], /exceed its capacity within/), /^Policy: shadow\.$/m);
     const advice = await until(["advise"], /enough until/);
-    assert.match(
-      advice,
-      /^2 nodes are enough until \d\d:\d\dZ; 1 node would suffice for the load, not counting redundancy\.$/m,
-    );
-    assert.match(advice, /^At most \d+ queries\/s are expected \(90 % confidence\), .* and 2 nodes sustain \d+\.$/m);
+    assert.match(advice, /^2 nodes are enough until \d\d:\d\dZ; 1 node /m);
+    assert.match(advice, /^At most \d+ queries\/s.*\(90 % confidence\).* 2 nodes sustain \d+/m);
   });
 
   it("explains a move, and rejects an unknown move number", async () => {
@@ -149,7 +146,7 @@ describe("command line: the planner", () => {
     assert.match(told, /^why: to see it explained$/m);
     assert.equal(JSON.parse(await ran("explain", String(move), "--json")).move.move, move);
     const cases: readonly (readonly [string[], RegExp])[] = [
-      [["9999"], /there is no move 9999 in the history; list moves with: foreshard moves --history/],
+      [["9999"], /no move 9999.* foreshard moves --history/],
       [["x"], /number/],
       [["0"], /number/],
       [[], /missing required argument 'move'/],

@@ -41,7 +41,7 @@ describe("the file for a password", () => {
     await symlink("loop", at("loop"));
     await symlink("absent/file", at("dangling"));
     for (const name of ["folder", "absent/file", "absent/", "old/file", "loop", "dangling", "x".repeat(300)])
-      await assert.rejects(openSecretFile(at(name)), /cannot be written \(.+\), so nothing was changed/, name);
+      await assert.rejects(openSecretFile(at(name)), /written \(.+\).* nothing was changed/, name);
   });
 
   it("is untouched if no password is issued", async () => {

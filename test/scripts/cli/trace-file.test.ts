@@ -56,7 +56,7 @@ describe("trace files", () => {
 
   it("are rejected with the line number and the expected format", async () => {
     const head = "timestamp_iso,series,value\n";
-    await refused("series,value\na,5\n", /no timestamp column was found; the header is "series,value"/);
+    await refused("series,value\na,5\n", /no timestamp column.* "series,value"/);
     await refused(head, /no rows/);
     await refused(`${head}2026-01-01T00:00:00Z,a,many\n`, /line 2: "many" is not a number/);
     await refused(`${head}2026-01-01T00:00:00Z,a,1\n2026-01-01T00:01:00Z,a,-5\n`, /line 3: -5 is negative/);

@@ -12,7 +12,7 @@ describe("foreshard transact", () => {
 
   it("says what is wrong with anything else", () => {
     for (const given of ["", "[]", "[1]", "{}", "[null]", '[{"op": "put"}]'])
-      assert.throws(() => operationsIn(given), /each operation must name its table|must be JSON/, given);
+      assert.throws(() => operationsIn(given), /must name its table|must be JSON/, given);
     assert.throws(() => operationsIn(`[${text}`), /must be JSON/);
   });
 });

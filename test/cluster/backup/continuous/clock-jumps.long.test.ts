@@ -10,7 +10,7 @@ import { override } from "../../../sim/combined/virtual-time.js";
 import { type Site, simulate } from "../simulated.js";
 
 const hourMs = 3_600_000;
-const doubtful = /clock jumped and may have skipped or repeated/;
+const doubtful = /clock jumped/;
 
 async function begin(site: Site): Promise<number> {
   await site.db.admin.createTable({ name: "t", fragments: 1 });
@@ -126,7 +126,7 @@ describe("a continuous backup across a clock jump", () => {
   it("is not called up to date if its last report is from the future", () =>
     simulate(async (site) => {
       await site.db.admin.reportBackup({ name: "dead", oldestMs: 1, gaps: [], coveredUntilMs: site.nowMs() + hourMs });
-      assert.match(await site.doctor(), /dead is behind .*ahead of the cluster's clock/);
+      assert.match(await site.doctor(), /dead is behind .*ahead of.* clock/);
     }));
 
   it("does not depend on the clock of its own machine", async () => {

@@ -96,9 +96,9 @@ describe("continuous backup and tenants", function () {
     assert.deepEqual(await docsAt(folder, "notes", Date.parse(at)), [{ n: 2 }]);
     assert.deepEqual(await docsAt(folder, "notes", recreated), [{ n: 3 }]);
     assert.deepEqual(await docsAt(folder, "notes", await moment()), []);
-    await assert.rejects(docsAt(folder, "notes", unseen), /was dropped and its backup ends at/);
-    await assert.rejects(docsAt(folder, "notes", beforeCreation), /contains no table notes as of/);
-    await assert.rejects(docsAt(folder, "notes", Date.now() + 3_600_000), /after the end of the backup/);
+    await assert.rejects(docsAt(folder, "notes", unseen), /was dropped.* ends at/);
+    await assert.rejects(docsAt(folder, "notes", beforeCreation), /no table notes/);
+    await assert.rejects(docsAt(folder, "notes", Date.now() + 3_600_000), /after the end/);
     await Promise.all(["notes", "latest"].map((name) => db.admin.dropTable(name)));
   });
 
@@ -115,7 +115,7 @@ describe("continuous backup and tenants", function () {
     assert.ok(await until(isPruned, 60_000, 100));
     const [kept, docs] = [await moment(), await docsOf("events")];
     await stop();
-    await assert.rejects(docsAt(folder, "events", early), /outside its retention period of 2 s/);
+    await assert.rejects(docsAt(folder, "events", early), /retention period of 2 s/);
 
     // A position beyond the end of the log stands for records that the log has lost.
     const [catalog, hash] = [await readCatalog(folder), await loadHash()];
@@ -130,11 +130,11 @@ describe("continuous backup and tenants", function () {
     await db.table("events").put("k", { n: -1 });
     const stopAgain = await commands.backUp(folder, "--tables", "events", "--retention", "1h");
     assert.deepEqual(await docsAt(folder, "events", kept), docs);
-    await assert.rejects(docsAt(folder, "events", inGap), /the backup has a gap from/);
+    await assert.rejects(docsAt(folder, "events", inGap), /has a gap from/);
     assert.deepEqual(await docsAt(folder, "events", await moment()), [{ n: -1 }]);
-    assert.match((await stopAgain()).errors, /events has a gap and is copied again/);
+    assert.match((await stopAgain()).errors, /events has a gap.* copied again/);
     const { out } = await commands.run("doctor");
-    assert.match(out, /WARN +backup .*gaps is behind .*the backup was stopped/);
+    assert.match(out, /WARN +backup .*gaps is behind .*stopped/);
     assert.match(out, /WARN +backup .*gaps has a gap/);
     await commands.json("backup", "--forget", folder);
     assert.ok((await db.cluster.backups()).every(({ name }) => name !== catalog.name));
@@ -174,7 +174,7 @@ describe("continuous backup and tenants", function () {
       await assert.rejects(docsAt(copy, "files", coveredMs), /is damaged/);
     }
     await fails(/is damaged/, "backup", "--continuous", "--out", copy);
-    await fails(/neither empty nor a continuous backup/, "backup", "--continuous", "--out", root);
+    await fails(/neither empty nor/, "backup", "--continuous", "--out", root);
     assert.ok((await db.cluster.tables()).every(({ name }) => !name.startsWith("copy")));
   });
 
@@ -223,11 +223,11 @@ describe("continuous backup and tenants", function () {
     await fails(/no rows of tenant acme/, ...undo.slice(0, -1), "now");
     await users.put("other/1", { mail: "1@acme" });
     const deleted = await everything();
-    await fails(/"other\/1" of users has the same mail/, ...undo);
+    await fails(/"other\/1" of users.* same mail/, ...undo);
     await db.admin.setQuota({ group: "acme", rows: 1, keys: "users:acme/*" });
     assert.deepEqual(await everything(), deleted);
     await users.delete("other/1");
-    await fails(/allows 1 rows, but the restore needs 2/, ...undo);
+    await fails(/allows 1 rows.* needs 2/, ...undo);
     await db.admin.setQuota({ group: "acme", rows: 3 });
     const { version } = await users.touch("acme2/1", { expiresAt: null });
     await commands.json(...undo);

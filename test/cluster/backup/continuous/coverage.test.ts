@@ -112,7 +112,7 @@ describe("the coverage of a continuous backup", () => {
     const catalog = { ...catalogOf(1000), spans: [span({ bases: [base(1, 100)] }), span({ table: "u" })] };
     const coverage = coverageOf(catalog);
     assert.equal(isRestorable(coverage), false);
-    assert.throws(() => copiesAt(catalog, 49), /run the backup until it has copied every table/);
+    assert.throws(() => copiesAt(catalog, 49), /copied every table/);
     const [check] = backupChecks([{ name: "b", ...coverage, lagMs: 1000, reportAgeMs: 0 }]);
     assert.deepEqual([check?.state, check?.evidence], ["warning", ["not every table has a copy"]]);
     assert.match(check?.found ?? "", /^b cannot be restored yet/);

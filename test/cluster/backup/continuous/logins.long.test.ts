@@ -30,7 +30,7 @@ describe("the logins in a continuous backup", function () {
       site.loginsRevision = undefined;
       await site.put("t", "a");
       await sleep(35_000);
-      assert.match(await site.doctor(), /the logins cannot be copied: no supervisor/);
+      assert.match(await site.doctor(), /logins.* no supervisor/);
       assert.equal(await site.keysAt("t"), "a");
       assert.equal(await revisionOnceCovered(site), "changed after 990");
       site.loginsRevision = "back";

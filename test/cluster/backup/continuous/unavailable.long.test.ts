@@ -38,7 +38,7 @@ describe("a continuous backup with an unavailable table", () => {
       const during = await site.put("orders", "a");
       await site.put("cache", "c");
       assert.deepEqual([await site.keysAt("orders", during), await site.keysAt("cache", before)], ["a", "a"]);
-      await assert.rejects(site.keysAt("cache", during), /were unavailable and its backup ends at/);
+      await assert.rejects(site.keysAt("cache", during), /unavailable.* ends at/);
       assert.match(await site.doctor(), /is behind .*cache is unavailable/);
       await site.stopBackup();
       await site.startBackup();

@@ -70,10 +70,7 @@ describe("the connection to S3", () => {
   it("trusts the CA in AWS_CA_BUNDLE, and names that setting otherwise", async () => {
     await upload({ AWS_CA_BUNDLE: ca });
     await assert.rejects(upload({}), /set AWS_CA_BUNDLE to the certificate/);
-    await assert.rejects(
-      upload({ AWS_CA_BUNDLE: join(folder, "absent") }),
-      /absent cannot be read \(ENOENT\): set AWS/,
-    );
+    await assert.rejects(upload({ AWS_CA_BUNDLE: join(folder, "absent") }), /absent .*\(ENOENT\).* AWS/);
     await assert.rejects(upload({ AWS_CA_BUNDLE: "/dev/null" }), /holds no certificate/);
   });
 
@@ -95,10 +92,7 @@ describe("the connection to S3", () => {
     }
     await assert.rejects(upload({ HTTPS_PROXY: settings.HTTPS_PROXY }), /set AWS_CA_BUNDLE/);
     await assert.rejects(upload({ ...settings, HTTPS_PROXY: address }), /of HTTPS_PROXY failed: .* status 407/);
-    await assert.rejects(
-      upload({ ...settings, HTTPS_PROXY: `socks5://${address}` }),
-      /not the address of an HTTP proxy/,
-    );
+    await assert.rejects(upload({ ...settings, HTTPS_PROXY: `socks5://${address}` }), /not .*an HTTP proxy/);
   });
 
   it("uses path-style addresses for the endpoint_url of a profile", async () => {

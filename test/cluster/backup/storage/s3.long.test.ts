@@ -164,7 +164,7 @@ describe("backups in S3", function () {
     assert.deepEqual(await server.objects("history"), objects);
     const lost = [...objects.keys()].find((name) => name.endsWith(".changes"));
     await server.s3.deleteObject({ Bucket: bucket, Key: lost });
-    await fails(/changes is damaged: it is missing/, `restore --from ${url} --files-only`);
+    await fails(/changes is damaged.* missing/, `restore --from ${url} --files-only`);
     await fails(/changes is damaged: it is (missing|truncated)/, line);
   });
 

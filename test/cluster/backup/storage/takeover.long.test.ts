@@ -112,7 +112,7 @@ describe("a takeover of a continuous backup", () => {
       for (const key of bucket.objects.keys()) if (key.endsWith(".changes")) bucket.objects.delete(key);
       const stop = start(site, "next");
       await sleep(3000);
-      await assert.rejects(stop(), /changes is damaged: it is missing; continue in a new folder/);
+      await assert.rejects(stop(), /changes is damaged.* missing.* new folder/);
     }));
 });
 

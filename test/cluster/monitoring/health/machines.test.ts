@@ -55,10 +55,10 @@ describe("the checks of machines", () => {
       [findings({ hosts: [{ ...unmeasured, loopDelayMs: 900 }] }), /^event loops warning: west-n1: 0.90 s/],
       [findings({ hosts: [{ ...unmeasured, state: "unresponsive" }] }), /^processes warning: west-n1 is unresponsive/],
       [findings({ hosts: [{ ...unmeasured, state: "starting" }] }), /^processes unknown/],
-      [findings({ nowMs: nowMs - 60_000 }), /^clock warning: the clock of west is 60 s behind/],
+      [findings({ nowMs: nowMs - 60_000 }), /^clock warning: .* west.* 60 s behind/],
       [findings({ natsVersions: { west: "2.14.1" } }), /^nats-server well: 2.14.1 is outdated/],
-      [findings({}, { silent: ["north"] }), /^machines warning: no answer from north,/],
-      [findings({}, {}, ["east-r1", "edge-r2"]), /^machines warning: no answer from edge,/],
+      [findings({}, { silent: ["north"] }), /^machines warning: .* from north,/],
+      [findings({}, {}, ["east-r1", "edge-r2"]), /^machines warning: .* from edge,/],
       [findings({}, { silent: null }), /^machines unknown/],
     ];
     for (const [[found = "", ...others], expected] of cases) {

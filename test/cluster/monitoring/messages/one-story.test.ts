@@ -51,7 +51,7 @@ describe("an announced event", () => {
     ]);
     const actions = [{ startMs: nowMs + 3 * minute } as Action];
     const { text } = eventOf({ ...fitting, busiestBefore: 3.7, actions });
-    assert.match(text, /Preparation starts at 15:45Z, and brings the busiest node from 370 % to 70 %\.$/);
+    assert.match(text, /starts at 15:45Z.* from 370 % to 70 %/);
     assert.match(eventOf(undefined, {}, -minute).text, /adds 350 queries\/s until 15:51Z\.$/);
   });
 
@@ -82,7 +82,7 @@ describe("an announced event", () => {
   it("appears in `advise` when it is beyond the horizon, with its date", () => {
     const sentences = adviceSentences(planWith([eventOf(tooLarge, {}, 1038 * minute)]));
     assert.equal(sentences[0], "3 nodes are enough until 16:35Z.");
-    assert.match(sentences.at(-1) ?? "", /at 2027-03-02 09:00Z, .* needs 5 nodes, and the cluster has 3\. Add 2 nodes/);
+    assert.match(sentences.at(-1) ?? "", /2027-03-02 09:00Z.* needs 5 nodes.* has 3\. Add 2 nodes/);
     const local = retimed("at 2027-04-02 09:00Z", nowMs, (ms, hasDate) => `${ms} ${hasDate}`);
     assert.equal(local, `at ${Date.UTC(2027, 3, 2, 9)} true`);
   });

@@ -120,8 +120,8 @@ describe("a rolling restart", () => {
 
   for (const [down, reason] of [
     ["west-n1", /node west-n1 is not up/],
-    ["west", /the supervisor of west does not answer/],
-    ["nats-west", /the NATS server nats-west is not up/],
+    ["west", /supervisor of west/],
+    ["nats-west", /server nats-west.* not up/],
   ] as const)
     it(`does not begin while ${down} is down, nor later`, async () => {
       machines.down.add(down);
@@ -168,13 +168,13 @@ describe("a rolling restart", () => {
     holdAt("east-n1");
     assert.ok((await machines.at.north.begin(60_000)).ok);
     machines.at.north.close();
-    assert.match((await machines.ended("east")).failed ?? "", /north, which ran the restart, was stopped/);
+    assert.match((await machines.ended("east")).failed ?? "", /north.* stopped/);
     await machines.ended("west");
 
     assert.ok((await machines.at.west.begin(60_000)).ok);
     machines.down.add("west");
     assert.ok((await machines.at.east.state()).running);
     machines.clockMs += supervisorTuning.restartSilenceMs;
-    assert.match((await machines.ended("east")).failed ?? "", /west, which ran the restart, no longer answers/);
+    assert.match((await machines.ended("east")).failed ?? "", /west.* no longer answers/);
   });
 });

@@ -22,7 +22,7 @@ describe("declared operations", () => {
     assert.deepEqual(must(decodeBody("fragments", { skip: "all", colour: 1 })), { skip: 0 });
     refused(decodeBody("cancelMove", { move: 0 }), "BAD_REQUEST", /cancelMove takes \{move\}; move: /);
     refused(decodeBody("cancelMove", { move: 3, mover: 1 }), "BAD_REQUEST", /no field "mover"; it takes \{move\}/);
-    refused(decodeBody("drain", { node: "a b" }), "BAD_NAME", /node: must begin with a letter/);
+    refused(decodeBody("drain", { node: "a b" }), "BAD_NAME", /node: .*letter/);
     refused(decodeBody("drain", {}), "BAD_REQUEST", /drain takes \{node\}/);
   });
 

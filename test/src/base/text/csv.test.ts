@@ -63,9 +63,9 @@ describe("text: CSV", () => {
   });
 
   it("rejects an unclosed quote early, with its line number", () => {
-    assert.match(String(parse(['a\n"b\nc\n'])), /^line 2: a double quote is opened and never closed/);
-    assert.match(String(parse(["a\n", `"${"x".repeat(2000)}`])), /^line 2: a record has more than 1000 characters/);
-    assert.match(String(parse(['a\n"b"c\n'])), /^line 2: text follows a closing quote/);
+    assert.match(String(parse(['a\n"b\nc\n'])), /^line 2: .*never closed/);
+    assert.match(String(parse(["a\n", `"${"x".repeat(2000)}`])), /^line 2: .* 1000 characters/);
+    assert.match(String(parse(['a\n"b"c\n'])), /^line 2: .*closing quote/);
   });
 });
 

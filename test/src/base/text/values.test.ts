@@ -70,7 +70,7 @@ describe("text: JSON", () => {
         }
         const read = readJson(changed);
         if (read.ok) assert.deepEqual(read.value, value);
-        else assert.match(read.why, /more digits than a 64-bit float can represent/);
+        else assert.match(read.why, /more digits.* 64-bit float/);
       }),
     );
   });

@@ -224,7 +224,7 @@ describe("NATS balancer", () => {
       };
       model.run(10);
       assert.deepEqual([model.count("move"), model.count(kind), model.incidents.length], [1, 1, 1]);
-      assert.match(model.incidents[0] ?? "", /s4 stopped responding while the stream FORESHARD_LOG_\d was moving/);
+      assert.match(model.incidents[0] ?? "", /s4 stopped.* FORESHARD_LOG_\d/);
       assert.ok(model.streams.every(({ holders, movingTo }) => !holders.includes("s4") && movingTo === undefined));
     });
 

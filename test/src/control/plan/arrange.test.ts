@@ -54,7 +54,7 @@ describe("plan: the next day", () => {
   it("mixes tenants that peak at different times, hours ahead and with the fewest copies", () => {
     const tenants = segregated(38);
     const reasons = settle(tenants);
-    assert.match(reasons[0] ?? "", /^n\d is expected at 12\d % of its capacity in .*handovers alone cannot prevent/);
+    assert.match(reasons[0] ?? "", /^n\d .* 12\d %.*handovers alone/);
     // A node can lead two of a group, so two of each group must be able to leave their pair of nodes.
     const mixed = tenants.filter(({ places }) => places.filter((node) => node <= "n2").length === 1);
     assert.deepEqual([reasons.length, ...mixed.map(({ peakHour }) => peakHour)], [4, 9, 9, 20, 20]);

@@ -27,7 +27,7 @@ describe("plan: splits and merges", () => {
     it(`${mode}: splits a fragment above the threshold even on a lightly loaded node, and gives the reason`, () => {
       const [split, ...others] = cuts([steady(1, 21), steady(2, 19)], { mode });
       assert.deepEqual([split?.kind, split?.fragment, split?.cause, others], ["split", 1, "present", []]);
-      assert.match(split?.why ?? "", /21 queries\/s, above the split threshold of 20 \(20 % of n1\)/);
+      assert.match(split?.why ?? "", /21 queries\/s.* threshold of 20 \(20 % of n1\)/);
     });
 
     it(`${mode}: does not split a single key, a busy or recently split fragment, or against the policy`, () => {

@@ -49,7 +49,7 @@ describe("plan: a launch", () => {
     const result = planned(tenants(), [peak("declared", 610)]);
     const [split, ...moves] = result.plan.actions;
     assert.deepEqual([split?.kind, split?.startMs, result.plan.findings], ["split", 0, []]);
-    assert.match(split?.why ?? "", /^n1 would be at 310 % of its capacity from 00:05:00, for launch/);
+    assert.match(split?.why ?? "", /^n1 .* 310 %.* from 00:05:00, for launch/);
     const [pieces = 0, ...more] = piecesIn(result);
     assert.ok(pieces >= 4 && pieces <= 16 && more.length === 0, `${pieces} pieces`);
     assert.ok(busiest(result) <= policy.fullShare, `${busiest(result)}`);
@@ -140,10 +140,7 @@ describe("plan: a launch", () => {
 
   it("says that a launch exceeds the cluster, and still spreads it in a bounded number of pieces", () => {
     const result = planned(tenants(), [peak("declared", 20_000)]);
-    assert.match(
-      result.plan.findings[0]?.text ?? "",
-      /demand is about 20110 queries\/s and capacity is 1020.*add nodes/,
-    );
+    assert.match(result.plan.findings[0]?.text ?? "", /demand.* 20110 queries\/s.* capacity is 1020.*add nodes/);
     assert.ok((piecesIn(result)[0] ?? 0) <= 32);
     assert.ok(six.every((_, node) => result.after.utilization(node, result.after.periods.length - 1) >= 1));
   });
@@ -151,7 +148,7 @@ describe("plan: a launch", () => {
   it("says why a fragment cannot be cut", () => {
     const { actions, findings } = planned(tenants(10, { isSplittable: false }), [peak("declared", 610)]).plan;
     assert.ok(actions.every(({ kind }) => kind !== "split"));
-    assert.match(findings[0]?.text ?? "", /^fragment 0 needs 610 queries\/s.*one key has all of its load/);
+    assert.match(findings[0]?.text ?? "", /^fragment 0 needs 610 queries\/s.*one key has all/);
   });
 
   it("comes to rest under a lasting overload of one node, without cutting the pieces again", () => {

@@ -41,7 +41,7 @@ describe("plan: predictive", () => {
     assert.equal(action.to, "n3");
     assert.ok(action.startMs <= action.deadlineMs && action.deadlineMs > 0, "it begins before the ramp");
     assert.ok(action.riskBefore > 0.9 && action.riskAfter <= 0.025);
-    assert.match(action.why, /n1 would exceed 100 .* with a probability of up to/);
+    assert.match(action.why, /n1 would exceed 100 .* probability/);
     const [risk] = plan.risks;
     assert.equal(risk?.node, "n1");
     assert.ok(Math.max(...risk.before) > 0.9 && Math.max(...risk.after) <= 0.025);

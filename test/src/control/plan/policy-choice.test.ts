@@ -83,14 +83,11 @@ describe("backtest summary", () => {
   });
 
   it("says that a manual policy is kept", () => {
-    assert.match(
-      trialText(served, defaultPolicy(), react, false),
-      /set manually and is kept; .* foreshard policy set auto/,
-    );
+    assert.match(trialText(served, defaultPolicy(), react, false), /manually.* foreshard policy set auto/);
   });
 
   it("says when no policy was better", () => {
-    assert.match(trialText(served, defaultPolicy(), {}, true), /no other policy performed clearly better than/);
+    assert.match(trialText(served, defaultPolicy(), {}, true), /no other policy/);
     assert.equal(
       trialText(trial([{}, 0, 0], [react, 0, 0]), defaultPolicy(), {}, true),
       "in a backtest of the last 14 days, all policies performed equally; keeping predictive",

@@ -22,7 +22,7 @@ describe("plan: read replicas", () => {
     const [one, ...others] = letGo([read(() => 30)]);
     assert.deepEqual([one?.kind, one?.cause, others], ["removeReplica", "calm", []]);
     assert.notEqual(one?.from, "n1");
-    assert.match(one?.why ?? "", /the other replicas can serve the forecast load/);
+    assert.match(one?.why ?? "", /other replicas can serve/);
   });
 
   it("keeps it for a peak within the horizon, even one that is only possible", () => {

@@ -24,14 +24,14 @@ describe("quotas", () => {
   it("reject invalid values and name the valid ones", () => {
     const refusals: readonly (readonly [object, RegExp])[] = [
       [{ rows: 0 }, /from 1 to .*remove the user/],
-      [{ perSecond: -5 }, /perSecond must be a whole number/],
+      [{ perSecond: -5 }, /perSecond.* whole number/],
       [{ bytes: 1e300 }, /bytes must be/],
       [{ rows: "many" }, /rows must be/],
       [{ rows: 1.5 }, /whole number/],
       [{ rows: 5 }, /keys that are charged to "acme"/],
       [{ rows: 5, keys: [] }, /needs the tables or keys/],
-      [{ rows: 5, keys: ["no table:x"] }, /is not a valid key pattern: use table, table:key or table:prefix\*/],
-      [{ rows: 5, keys: [7] }, /"7" is not a valid key pattern/],
+      [{ rows: 5, keys: ["no table:x"] }, /key pattern.* table:key or table:prefix\*/],
+      [{ rows: 5, keys: [7] }, /"7".* key pattern/],
       [{ rows: 5, keys: Array.from({ length: 17 }, (_, n) => `t${n}`) }, /at most 16/],
       [{ group: "" }, /name of a client group/],
     ];

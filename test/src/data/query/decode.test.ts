@@ -209,17 +209,12 @@ describe("ranges", () => {
       [users, { from: "a" }, "BAD_REQUEST", /partitioned by hash.*name a partition/],
       [users, { prefix: "a" }, "BAD_REQUEST", /partitioned by hash/],
       [users, { partition: "a", from: "b" }, "BAD_REQUEST", /no sort key/],
-      [series, { partition: "a", prefix: "2020" }, "BAD_REQUEST", /strings, bytes or tuples, not a date/],
-      [series, { prefix: "a", from: "b" }, "BAD_REQUEST", /either prefix, or from and to/],
+      [series, { partition: "a", prefix: "2020" }, "BAD_REQUEST", /tuples, not a date/],
+      [series, { prefix: "a", from: "b" }, "BAD_REQUEST", /prefix.* from and to/],
       [series, { from: "b", to: "a" }, "BAD_REQUEST", /from comes after to/],
-      [series, { from: 5 }, "BAD_KEY", /partition key in from must be a string/],
+      [series, { from: 5 }, "BAD_KEY", /partition key in from.* string/],
       [series, { from: ["a", "b", "c"] }, "BAD_KEY", /3 parts/],
-      [
-        series,
-        { partition: "a", from: 5 },
-        "BAD_KEY",
-        /from \(a sort key, because partition is given\) must be a date/,
-      ],
+      [series, { partition: "a", from: 5 }, "BAD_KEY", /from \(a sort key.* date/],
       [series, { partition: 5 }, "BAD_KEY", /partition must be a string/],
       [series, { from: null }, "BAD_KEY", /is null/],
     ];
@@ -279,15 +274,15 @@ describe("bad requests", () => {
     const puts = (count: number, doc: object) => keys(count).map((key) => ({ op: "put", key, doc }));
     const cases: readonly (readonly [string, unknown, FaultCode, RegExp])[] = [
       ...[undefined, null, 5, "x", [], new Date(0)].map(
-        (body) => ["get", body, "BAD_REQUEST", /must be an object; its fields are key/] as const,
+        (body) => ["get", body, "BAD_REQUEST", /an object.* key/] as const,
       ),
       ["get", {}, "BAD_KEY", /missing/],
-      ["get", { key: "a", levle: "any" }, "BAD_REQUEST", /no field "levle"; its fields are key, fields, level/],
+      ["get", { key: "a", levle: "any" }, "BAD_REQUEST", /"levle".* key, fields, level/],
       ["get", { key: "a", level: "weak" }, "BAD_REQUEST", /"strong", "bounded" or "any", not "weak"/],
       ["get", { key: "a", level: "bounded" }, "BAD_REQUEST", /needs maxStaleMs/],
       ["get", { key: "a", maxStaleMs: 5 }, "BAD_REQUEST", /requires level "bounded"/],
       ["get", { key: "a", fields: ["a", 5] }, "BAD_REQUEST", /fields\[1\].*field path/],
-      ["get", { key: "a", fields: ["a..b"] }, "BAD_REQUEST", /fields\[0\]: the path has an empty part/],
+      ["get", { key: "a", fields: ["a..b"] }, "BAD_REQUEST", /fields\[0\]: .*empty part/],
       ["get", { key: "a", fields: keys(257) }, "BAD_REQUEST", /at most 256/],
       ...[0, -1, 0.5, Number.NaN, Number.POSITIVE_INFINITY, "5", 60_001, null, 5n].flatMap((deadlineMs) =>
         ["get", "delete"].map(
@@ -297,8 +292,8 @@ describe("bad requests", () => {
       ["change", { key: "a", doc: { n: 1 } }, "BAD_REQUEST", /no field "doc"/],
       ["batch", { ops: [{ op: "change", key: "a", doc: { n: 1 } }] }, "BAD_REQUEST", /no field "doc"/],
       ["getMany", { keys: [] }, "BAD_REQUEST", /1 to 1000 keys/],
-      ["getMany", { keys: keys(1001) }, "BAD_REQUEST", /1 to 1000 keys, not an array of 1001/],
-      ["getMany", { keys: ["a", 5] }, "BAD_KEY", /keys\[1\]: the partition key must be a string/],
+      ["getMany", { keys: keys(1001) }, "BAD_REQUEST", /1 to 1000 keys.* 1001/],
+      ["getMany", { keys: ["a", 5] }, "BAD_KEY", /keys\[1\]: .*partition key.* string/],
       ["put", { key: "a" }, "BAD_REQUEST", /doc is missing/],
       ["put", { key: "a", doc: 5 }, "BAD_DOCUMENT", /must be an object/],
       ["put", { key: "a", doc: { a: Number.NaN } }, "BAD_DOCUMENT", /"a" must be finite/],

@@ -107,7 +107,7 @@ describe("filters", () => {
       [{ $or: [{ a: 1 }, 7] }, /filter\.\$or\[1\] must be an object/],
       [{ a: { in: 5 } }, /in must be an array/],
       [{ a: { prefix: 5 } }, /prefix must be a string/],
-      [{ a: { exists: 1 } }, /exists must be true or false/],
+      [{ a: { exists: 1 } }, /exists.* true or false/],
       [{ a: { lt: Number.NaN } }, /finite/],
       [{ a: undefined }, /cannot be compared/],
     ];

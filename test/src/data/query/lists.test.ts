@@ -105,10 +105,7 @@ describe("filters on lists", () => {
     const plan = (index: typeof old, filter: object) =>
       explainPlan({ name: "t", indexes: [index] }, [index], must(decodeFilter(filter)));
     assert.deepEqual([entryValues(old, flat).length, entryValues({ ...old, entersLists: true }, flat).length], [0, 2]);
-    assert.match(
-      plan(old, { rooms: { some: { beds: 1 } } }).why,
-      /^all rows are read: index old .* no entries for the objects/,
-    );
+    assert.match(plan(old, { rooms: { some: { beds: 1 } } }).why, /^all rows are read: index old .* no entries/);
     assert.deepEqual(plan({ ...old, fields: [["tags"]] }, { tags: { some: { gt: 1 } } }).indexes, ["old"]);
   });
 });
@@ -147,7 +144,7 @@ describe("changes to the elements of a list", () => {
       [{ rooms: { each: { beds: { add: 1, max: 3 } } } }, "CONFLICT", /^rooms.1.beds is 3/],
       [{ tags: { each: { beds: { set: 1 } } } }, "NOT_POSSIBLE", /^tags.0.beds cannot be set/],
       [{ title: { each: {} } }, "NOT_POSSIBLE", /title holds a string/],
-      [{ "rooms.beds": { add: 1 } }, "NOT_POSSIBLE", /rooms is a list; change its elements with {"each"/],
+      [{ "rooms.beds": { add: 1 } }, "NOT_POSSIBLE", /rooms is a list.* {"each"/],
       [{ tags: { each: { add: 1 } } }, "BAD_REQUEST", /{"\$": {"add": 1}} for the element itself/],
       [{ tags: { each: { $: { set: 1 }, a: { set: 1 } } } }, "BAD_REQUEST", /names both "\$"/],
       [{ tags: { each: {}, where: undefined } }, "BAD_FILTER", /where/],

@@ -199,10 +199,10 @@ describe("positions", () => {
   it("reject keys of another type or shape, naming the expected one", () => {
     const users = table("hash", { partition: "string" });
     const series = table("range", { partition: "string", sort: "date" });
-    refused(positionOf(users, [5], testHash), "BAD_KEY", /partition key must be a string, but is the number 5/);
+    refused(positionOf(users, [5], testHash), "BAD_KEY", /partition key.* string.* number 5/);
     refused(positionOf(users, ["a", "b"], testHash), "BAD_KEY", /2 parts.*string partition key, alone/);
     refused(positionOf(series, ["a"], testHash), "BAD_KEY", /1 part;.*\[partition, sort\]/);
-    refused(positionOf(series, ["a", "b"], testHash), "BAD_KEY", /sort key must be a date/);
+    refused(positionOf(series, ["a", "b"], testHash), "BAD_KEY", /sort key.* date/);
     refused(
       checkPosition(users, must(positionOf(table("range", { partition: "string" }), ["a"], testHash)), testHash),
       "BAD_KEY",

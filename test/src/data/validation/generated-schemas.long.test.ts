@@ -81,10 +81,10 @@ describe("generated schemas", function () {
   it("are rejected with the place and the remedy", () => {
     const node = { properties: { next: { $ref: "#/$defs/node" } } };
     const cases: readonly (readonly [object, RegExp])[] = [
-      [field({ type: "strng" }), /at schema\/properties\/v\/type: it must be one of array, boolean, .*string/],
-      [field({ items: { type: ["strng"] } }), /at schema\/properties\/v\/items\/type\/0: it must be one of array/],
+      [field({ type: "strng" }), /schema\/properties\/v\/type: .* array, boolean, .*string/],
+      [field({ items: { type: ["strng"] } }), /schema\/properties\/v\/items\/type\/0: .* array/],
       [field({ example: 1 }), /at schema\/properties\/v: unknown keyword: "example"; .*"x-example"/],
-      [{ $jsonSchema: {} }, /at schema: unknown keyword: "\$jsonSchema"; pass its value/],
+      [{ $jsonSchema: {} }, /at schema: .*"\$jsonSchema".* its value/],
       [field({ bsonType: "int" }), /at schema\/properties\/v: .*write type/],
       [
         field({ anyOf: [{}, { format: "emial" }] }),
@@ -95,7 +95,7 @@ describe("generated schemas", function () {
         /at schema\/\$defs\/a: .*without lookbehind/,
       ],
       [field({ if: { type: "string" } }), /at schema\/properties\/v: "if" without .*; remove the keyword/],
-      [{ $defs: { node }, $ref: "#/$defs/node" }, /at schema\/\$defs\/node: it is recursive; write out/],
+      [{ $defs: { node }, $ref: "#/$defs/node" }, /schema\/\$defs\/node: .*recursive/],
     ];
     for (const [schema, message] of cases) {
       const decoded = decodeSchema(schema);

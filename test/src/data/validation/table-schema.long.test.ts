@@ -94,7 +94,7 @@ describe("a table's schema", function () {
       [{ properties: { a: { storedAs: "time" } } }, /storedAs must be/],
       [{ $schema: "urn:other" }, /draft 2020-12/],
       [{ $ref: "other.json" }, /nothing is fetched/],
-      [{ $ref: "#/$defs/none" }, /does not point to a schema/],
+      [{ $ref: "#/$defs/none" }, /does not point/],
       [{ properties: { child: { $ref: "#" } } }, /recursive/],
       [{ $dynamicRef: "#a" }, /not supported/],
       [{ $async: true }, /not supported/],

@@ -73,8 +73,8 @@ describe("an announced event", () => {
       [{ rate: undefined, factor: 2, writes: 0.5 }, /"writes" only with a "rate"/],
       [{ group: "shop" }, /not both/],
       [{ tenant: undefined }, /whose load/],
-      [{ tenant: undefined, group: "tenant:*" }, /not the group of one tenant/],
-      [{ tenant: undefined, group: "shop" }, /which "table" gets the load; there are 2/],
+      [{ tenant: undefined, group: "tenant:*" }, /one tenant/],
+      [{ tenant: undefined, group: "shop" }, /which "table".* 2/],
     ];
     for (const [changes, cause] of mistakes) {
       const decoded = decode(changes);

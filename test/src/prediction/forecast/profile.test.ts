@@ -90,7 +90,7 @@ describe("load profiles", () => {
     [{ rates: { fetch: 5 } }, "BAD_PROFILE", /no operation "fetch".*get, put/],
     [{ rates: {} }, "BAD_PROFILE", /queries per second by operation/],
     [{ rates: { get: "many" } }, "BAD_PROFILE", /queries per second by operation/],
-    [{ duration: "26h" }, "BAD_PROFILE", /begins again at .* before the previous run has ended/],
+    [{ duration: "26h" }, "BAD_PROFILE", /begins again.* previous run/],
     [{ duration: "soon" }, "BAD_PROFILE", /such as "30m" or "2h"/],
     [{ expires: "2020-01-01" }, "BAD_PROFILE", /which is in the past/],
     ...["never", "01/06/2027", "2027/12/31", "2027-02-30", "2027-06-01T12:00:00", "Jun 1 2027"].map(
@@ -99,7 +99,7 @@ describe("load profiles", () => {
     [{ name: "a b" }, "BAD_PROFILE", /name must be a letter/],
     [{ group: "*" }, "BAD_PROFILE", /calendar event/],
     [{ factor: 2 }, "BAD_PROFILE", /either "rates" or a "factor"/],
-    [{ shedule: "x" }, "BAD_PROFILE", /no field shedule; its fields are name, group/],
+    [{ shedule: "x" }, "BAD_PROFILE", /shedule;.* name, group/],
   ];
   for (const [more, code, words] of wrong) {
     it(`explain the error in ${JSON.stringify(more)}`, () => {

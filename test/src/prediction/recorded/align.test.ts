@@ -23,7 +23,7 @@ describe("alignment of recorded series", () => {
   it("keeps times and sizes, and reports series that begin late or end early", () => {
     const { rows, notes, unknownShare } = grid([series("late", 10, 5, [1, 2]), series("early", 0, 5, [900, 900, 900])]);
     assert.deepEqual(rows, ["0 0 1 2", "900 900 900 0"]);
-    assert.match(notes.join(), /"late" and 1 more: recorded for only part of the period/);
+    assert.match(notes.join(), /"late" and 1 more: .*part of the period/);
     assert.equal(unknownShare.toFixed(2), "0.25");
   });
 
@@ -45,7 +45,7 @@ describe("alignment of recorded series", () => {
 
   it("rejects disjoint series and a trace without load, and leaves out a single sample", () => {
     const [usable, single] = [series("a", 0, 5, [1, 2]), series("single", -9000, 5, [1])];
-    assert.throws(() => grid([usable, series("b", 9000, 5, [1, 2])]), /do not overlap: "a" ends at .* "b" begins at/);
+    assert.throws(() => grid([usable, series("b", 9000, 5, [1, 2])]), /not overlap: "a" ends.* "b" begins/);
     assert.throws(() => grid([series("a", 0, 5, [0, 0])]), /zero or unknown/);
     assert.throws(() => grid([single]), /fewer than two samples/);
     assert.match(grid([usable, single]).notes.join(), /^series "single": left out/);

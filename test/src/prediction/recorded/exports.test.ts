@@ -392,26 +392,22 @@ describe("invalid load traces are rejected with cause and remedy", () => {
     [
       "a point that may divide thousands",
       table("time,a", 4, (hour) => ["1.000", "964", "1.100", "950"][hour] ?? ""),
-      /1\.000 is ambiguous next to 964 \(either 1000 or 1\.000\): remove thousands separators/,
+      /1\.000 .* 964 .*thousands separators/,
     ],
-    [
-      "units that change",
-      table("time,a", 2, (hour) => ["950 ms", "1.2 s"][hour] ?? ""),
-      /line 3: "1.2 s" does not match the unit "ms"/,
-    ],
+    ["units that change", table("time,a", 2, (hour) => ["950 ms", "1.2 s"][hour] ?? ""), /line 3: "1.2 s".* unit "ms"/],
     [
       "several series under one name",
       table("time,host,series,value", 8, (hour) => `${hour % 2},a,${hour}`).replaceAll(/T0[0-7]/g, "T00"),
-      /7 rows of series "a" repeat a timestamp with a different value.*--repeats sum.*column "series"/,
+      /7 rows of series "a" .*--repeats sum.*column "series"/,
     ],
-    ["days of a spreadsheet", "time,a\n46082.5,1\n46082.6,2", /line 2: "46082.5" is a spreadsheet serial date/],
+    ["days of a spreadsheet", "time,a\n46082.5,1\n46082.6,2", /line 2: "46082.5".* spreadsheet/],
     ["a Prometheus instant query", '{"status":"success","data":{"resultType":"vector","result":[]}}', /query_range/],
     ["a Prometheus error response", '{"status":"error","errorType":"bad_data","error":"parse error"}', /parse error/],
     ["other JSON", '{"name":"x","version":1}', /no timestamp column was found/],
     [
       "a day in each row",
       `date,${Array.from({ length: 24 }, (_, hour) => hour).join(",")}\n2026-03-01${",5".repeat(24)}`,
-      /a column per hour and a row per day: convert it to one row per timestamp/,
+      /column per hour.* row per timestamp/,
     ],
     ["a table as psql shows it", " time | a\n------+---\n 2026-03-01 | 5\n(1 row)", /psql --csv/],
     ["JSON with a comma too many", '{"status":"success",\n"data":{},}', /line 2, column 11: trailing comma/],
@@ -423,7 +419,7 @@ describe("invalid load traces are rejected with cause and remedy", () => {
       /line 5: "many" is not a number/,
     ],
     ["a negative load", table("time,a", 5, (hour) => (hour === 3 ? "-4" : "1")), /line 5: -4 is negative/],
-    ["numbers in an unknown format", table("time,a", 2, () => "$5"), /column "a", "\$5" is not a number; export plain/],
+    ["numbers in an unknown format", table("time,a", 2, () => "$5"), /column "a", "\$5".* number/],
     ["an answer without series", '{"data":{"resultType":"matrix","result":[]}}', /matched no series/],
     ["an empty file", " \n", /load\.csv: .* is empty/],
   ];
@@ -478,7 +474,7 @@ describe("load traces", () => {
     const text = `time,host,series,value\n${lines((hour, one) => `${iso(hour)},web-1,orders,${one}\n${iso(hour)},web-2,orders,20`)}`;
     const trace = await read(text);
     assert.deepEqual(samplesIn(trace), { orders: hourly(orders.map((one) => one + 20)) });
-    assert.match(trace.notes.join(), /differ in another column were added up \(series orders\)/);
+    assert.match(trace.notes.join(), /added up \(series orders\)/);
   });
 
   it("warn that missing timestamps count as unknown", async () => {

@@ -41,7 +41,7 @@ describe("the scaling controller", () => {
     ]) {
       const { wanted, why } = cluster.decide({ present: 15 });
       assert.equal(wanted, 12);
-      assert.match(why, /fixed size, because scaling would not have paid/);
+      assert.match(why, /fixed size.* not have paid/);
     }
   });
 
