@@ -142,44 +142,8 @@ export class People extends ScriptedClients {
     return damageLeft(this.world) === 0;
   }
 
-  /** The primaries' rows without write locks, or undefined if some are unavailable. */
   private settledRows(name: string): readonly Row[] | undefined {
-    if (!this.isLegible()) return undefined;
-    const rows: Row[] = [];
-    for (const view of this.views()) {
-      const table = tableNamed(view, name);
-      for (const id of table === undefined ? [] : (view.order.get(table.id) ?? [])) {
-        const fragment = view.fragments.get(id);
-        const seat = this.world.seats.find((one) => one.name === fragment?.primary);
-        // A restarted process that the ledger does not know yet may have arbitrarily old rows.
-        const isKnown = seat?.host !== undefined && seat.host.incarnation === view.nodes.get(seat.name)?.incarnation;
-        const store = isKnown ? seat.store?.bare : undefined;
-        const kept = store?.get(metadataKey(id));
-        const replica = kept === undefined ? undefined : decodeReplicaMetadata(id, kept);
-        if (store === undefined || replica === undefined || fragment === undefined || !isCompleteReplica(replica))
-          return undefined;
-        if (replica.epoch !== fragment.epoch) return undefined;
-        const { from, to } = rowRange(replica.prefix, replica.range);
-        const held = new Set<string>();
-        const found: Row[] = [];
-        for (const { key, value } of store.range(from, to, false)) {
-          const position = positionOfRowKey(key);
-          const stored = value.subarray(documentStart);
-          if (!isLockEntry(stored))
-            found.push({
-              ...{ key: toHex(position), position, doc: decodeDocument(withoutExpiry(stored)) },
-              ends: expiryOf(stored) !== Number.POSITIVE_INFINITY,
-            });
-          else {
-            const entry = decodeLockEntry(stored);
-            if (entry?.state === "held" && entry.document !== undefined)
-              held.add(toHex(parseLockPosition(position).row));
-          }
-        }
-        rows.push(...found.filter((row) => !held.has(row.key)));
-      }
-    }
-    return rows;
+    return this.isLegible() ? primaryRows(this.world, this.views(), name) : undefined;
   }
 
   /** Checks, after all writes have stopped, that every unused address is available. */
@@ -248,4 +212,42 @@ function mailOf(position: Uint8Array): string {
   const key = decodeKey(position.subarray(hashBytes));
   const [value] = key.ok ? key.value : [];
   return Array.isArray(value) ? String(value[0]) : "?";
+}
+
+/** The primaries' rows without write locks, or undefined if some are unavailable. */
+export function primaryRows(world: World, views: readonly ClusterView[], name: string): readonly Row[] | undefined {
+  const rows: Row[] = [];
+  for (const view of views) {
+    const table = tableNamed(view, name);
+    for (const id of table === undefined ? [] : (view.order.get(table.id) ?? [])) {
+      const fragment = view.fragments.get(id);
+      const seat = world.seats.find((one) => one.name === fragment?.primary);
+      // A restarted process that the ledger does not know yet may have arbitrarily old rows.
+      const isKnown = seat?.host !== undefined && seat.host.incarnation === view.nodes.get(seat.name)?.incarnation;
+      const store = isKnown ? seat.store?.bare : undefined;
+      const kept = store?.get(metadataKey(id));
+      const replica = kept === undefined ? undefined : decodeReplicaMetadata(id, kept);
+      if (store === undefined || replica === undefined || fragment === undefined || !isCompleteReplica(replica))
+        return undefined;
+      if (replica.epoch !== fragment.epoch) return undefined;
+      const { from, to } = rowRange(replica.prefix, replica.range);
+      const held = new Set<string>();
+      const found: Row[] = [];
+      for (const { key, value } of store.range(from, to, false)) {
+        const position = positionOfRowKey(key);
+        const stored = value.subarray(documentStart);
+        if (!isLockEntry(stored))
+          found.push({
+            ...{ key: toHex(position), position, doc: decodeDocument(withoutExpiry(stored)) },
+            ends: expiryOf(stored) !== Number.POSITIVE_INFINITY,
+          });
+        else {
+          const entry = decodeLockEntry(stored);
+          if (entry?.state === "held" && entry.document !== undefined) held.add(toHex(parseLockPosition(position).row));
+        }
+      }
+      rows.push(...found.filter((row) => !held.has(row.key)));
+    }
+  }
+  return rows;
 }

@@ -80,6 +80,21 @@ describe("alterTable", function () {
     assert.match(refusal("put", { key: "a", doc: { mail: "x@example.com" } }, "users"), /^EXISTS/);
   });
 
+  it("keeps a fragment's own replica count in both halves of a split", () => {
+    const [first] = cluster.create("halves", ["m"]);
+    ask("replicas", { table: "halves", fragment: first, replicas: 2 });
+    cluster.pass(4000);
+    const { child } = ask("split", { table: "halves", fragment: first, at: "f" });
+    assert.deepEqual(ask("alterTable", { name: "halves", replicas: 1 }).overridden, [first, child]);
+    cluster.pass(4000);
+    assert.deepEqual(
+      fragments("halves")
+        .map(({ replicas }) => replicas.length)
+        .sort(),
+      [1, 2, 2],
+    );
+  });
+
   it("rejects what cannot be changed, with the remedy", () => {
     ask("createTable", { name: "counts", key: "number", fragments: 1 });
     const alter = (body: Fields): string => refusal("alterTable", { name: "counts", ...body });

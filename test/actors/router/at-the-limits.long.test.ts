@@ -157,6 +157,7 @@ describe("a cluster at its limits", function () {
     ["aggregate", 3, { aggregates: [{ fn: "count" }] }],
     ["scan", 3, { filter: { n: 1 } }],
     ["watch", 3, { waitMs: 0 }],
+    ["phantoms", 3, {}],
     ["updateFirst", 3, { patch: { n: 1 }, orderBy: { field: "n" } }],
     ["batch", 3, { ops: times(200, (n) => ({ op: "delete", key: `k${n}` })) }],
   ] as const)

@@ -5,8 +5,23 @@ import { emptyBytes } from "../../../src/base/kernel/bytes.js";
 import { costBytes, createCopyRate, spend, waitMs } from "../../../src/data/fragment/copy-rate.js";
 import { windowKey, writeRowKey } from "../../../src/data/fragment/layout.js";
 import { emptyReplica } from "../../../src/data/fragment/replica.js";
+import { Outage } from "../../actors/leader/recovery/outage.js";
 import { SimStore } from "../store.js";
-import { copyMs } from "./replicas.js";
+import { copyMs, unsettled } from "./replicas.js";
+
+describe("the wait for the replicas to settle", () => {
+  it("goes on while a node is down, because its stored ranges may be outdated", () => {
+    const cluster = new Outage({ nodes: 3 });
+    try {
+      const waitsFor = () => unsettled(cluster.world, [cluster.viewOn("n1")]);
+      assert.equal(waitsFor(), undefined);
+      cluster.stop("crash", "n3");
+      assert.match(waitsFor() ?? "", /n3 is down/);
+    } finally {
+      cluster.close();
+    }
+  });
+});
 
 describe("timeout for copies", () => {
   it("is enough for a few rows and thousands of remembered request ids at the slowest pace", () => {

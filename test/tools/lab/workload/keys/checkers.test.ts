@@ -241,6 +241,14 @@ describe("linearizability per key", () => {
     assert.deepEqual(checkLinearizable(history, { lateTries: true }).violations, []);
   });
 
+  it("lets scans and counts see a rejected write only if delayed duplicates are possible", () => {
+    const writes = [put(at(0, 1), "k", "x", 5), act(at(2, 3), "delete", "k", {}, "OVERLOADED")];
+    for (const read of [scan(at(4, 5), ["k"], []), count(at(4, 5), ["k"], 0)]) {
+      assert.notDeepEqual(checkScans([...writes, read]).violations, []);
+      assert.deepEqual(checkScans([...writes, read], { lateTries: true }).violations, []);
+    }
+  });
+
   /** Generates a linearizable history: each operation takes effect between its call and its return. */
   function behaved(
     draws: readonly { at: number; before: number; after: number; what: number; lost: boolean }[],
