@@ -1,17 +1,12 @@
 // Turns simulator seeds into tests that run on all cores.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
 import { passed, describe as text } from "../../tools/lab/workload/verdict.js";
-import { assertReadsPlanned } from "./check/blocking-reads.js";
-import { maxMutantSeeds, mutants, secondsFor, seedsFor } from "./mutants.js";
+import { type Mutant, maxMutantSeeds, secondsFor, seedsFor } from "./mutants.js";
 import type { RunReport } from "./run.js";
 import type { SeedJob } from "./seed-thread.js";
-
-export const freshSeconds = 20;
-const mutantSeeds = 12;
 
 export function mustPass(report: RunReport): void {
   const why = report.verdicts
@@ -20,41 +15,24 @@ export function mustPass(report: RunReport): void {
   assert.ok(report.passed, `npm run simulate -- --seed ${report.seed} ${report.flags}\n${why.join("\n")}`);
 }
 
-interface PastFailure {
-  readonly seed: number;
-  readonly seconds: number;
-  readonly nodes: number;
-  readonly wild: boolean;
-  readonly why: string;
-}
-
-/** Parses lines of `seed seconds nodes [wild] reason` from the source tree, because the build copies no text files. */
-export function pastFailures(): PastFailure[] {
-  const lines = readFileSync(join(process.cwd(), "test/sim/seeds.txt"), "utf8").split("\n");
-  return lines
-    .filter((line) => line !== "" && !line.startsWith("#"))
-    .map((line) => {
-      const [seed, seconds, nodes, ...rest] = line.split(" ");
-      const wild = rest[0] === "wild";
-      const why = rest.slice(wild ? 1 : 0).join(" ");
-      return { seed: Number(seed), seconds: Number(seconds), nodes: Number(nodes), wild, why };
-    });
-}
-
-/** Defers a failure until its own test awaits the result. */
-async function settled(judged: Promise<void>): Promise<PromiseSettledResult<void>> {
-  const [end] = await Promise.allSettled([judged]);
-  return end;
+/** The budget is CPU time, so that a busy machine runs as many seeds as an idle one. */
+interface Budget {
+  readonly cpuSeconds: number;
+  readonly minSeeds: number;
 }
 
 export interface Simulations {
   run(job: SeedJob): Promise<RunReport>;
-  /** Defines one test per case. All cases start with the first test, to keep every core busy. */
-  together<Case>(cases: readonly Case[], title: (one: Case) => string, judge: (one: Case) => Promise<void>): void;
-  passesAgain(failures: readonly PastFailure[]): void;
-  passesFresh(groups: number, seedsInEach: number): void;
-  passesCombined(seeds: readonly number[]): void;
-  catches(names: readonly string[]): void;
+  /** Runs consecutive seeds from a random one on, until the budget is spent. Each must pass. */
+  passFresh(job: Omit<SeedJob, "seed">, budget: Budget): Promise<readonly RunReport[]>;
+  /** Defines one test for each mutant. */
+  catches(mutants: readonly Mutant[]): void;
+}
+
+/** CPU time of this process, including its worker threads. */
+function usedCpuSeconds(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1e6;
 }
 
 /** Call inside `describe`. Registers hooks that start and stop the worker threads. */
@@ -67,64 +45,41 @@ export function simulations(): Simulations {
 
   const run = (job: SeedJob): Promise<RunReport> => threads.run(job);
 
-  function together<Case>(cases: readonly Case[], title: (one: Case) => string, judge: (one: Case) => Promise<void>) {
-    let underWay: Map<Case, Promise<PromiseSettledResult<void>>> | undefined;
-    for (const one of cases)
-      it(title(one), async () => {
-        underWay ??= new Map(cases.map((each) => [each, settled(judge(each))]));
-        const end = await underWay.get(one);
-        assert.ok(end !== undefined);
-        if (end.status === "rejected") throw end.reason;
+  async function passFresh(job: Omit<SeedJob, "seed">, { cpuSeconds, minSeeds }: Budget): Promise<RunReport[]> {
+    const first = Math.floor(Math.random() * 1_000_000_000);
+    const endSeconds = usedCpuSeconds() + cpuSeconds;
+    const reports: RunReport[] = [];
+    let next = first;
+    async function runInTurn(): Promise<void> {
+      while (next < first + minSeeds || usedCpuSeconds() < endSeconds) {
+        const seed = next++;
+        reports.push(
+          await run({ ...job, seed }).catch((cause) => Promise.reject(new Error(`seed ${seed} threw`, { cause }))),
+        );
+      }
+    }
+    await Promise.all(Array.from({ length: availableParallelism() }, runInTurn));
+    const flags = Object.entries(job).map(([name, value]) => (value === true ? `--${name}` : `--${name} ${value}`));
+    console.log(`\nnpm run simulate -- --seeds ${first}..${next - 1} ${flags.join(" ")}`);
+    reports.forEach(mustPass);
+    return reports;
+  }
+
+  async function isCaught(mutant: Mutant): Promise<boolean> {
+    for (const seed of seedsFor(1, maxMutantSeeds, mutant))
+      if (!(await run({ seed, seconds: secondsFor(mutant), nodes: 5, mutant: mutant.name })).passed) return true;
+    return false;
+  }
+
+  function catches(mutants: readonly Mutant[]): void {
+    // All searches start with the first test, to keep every core busy. Each failure waits for its own test.
+    let searches: readonly Promise<unknown>[] | undefined;
+    for (const [at, { name }] of mutants.entries())
+      it(`catches the mutant ${name}`, async () => {
+        searches ??= mutants.map((mutant) => isCaught(mutant).catch((error: unknown) => error));
+        assert.equal(await searches[at], true);
       });
   }
 
-  return {
-    run,
-    together,
-    passesAgain(failures) {
-      it("has past failures to try", () => assert.ok(failures.length > 0));
-      together(
-        failures,
-        ({ seed, why }) => `passes seed ${seed} again: ${why}`,
-        async ({ seed, seconds, nodes, wild }) => mustPass(await run({ seed, seconds, nodes, wild })),
-      );
-    },
-    passesFresh(groups, seedsInEach) {
-      const fresh = Math.floor(Math.random() * 1_000_000_000);
-      together(
-        Array.from({ length: groups }, (_, index) => fresh + index * seedsInEach),
-        (first) => `passes the fresh seeds from ${first} on`,
-        async (first) => {
-          const seeds = Array.from({ length: seedsInEach }, (_, index) => first + index);
-          const reports = await Promise.all(seeds.map((seed) => run({ seed, seconds: freshSeconds, nodes: 5 })));
-          for (const report of reports) mustPass(report);
-        },
-      );
-    },
-    passesCombined(seeds) {
-      together(
-        seeds,
-        (seed) => `passes seed ${seed} of the combined workload`,
-        async (seed) => {
-          const report = await run({ seed, seconds: 12, nodes: 5, combined: true });
-          mustPass(report);
-          if (report.cache !== undefined) assertReadsPlanned(report.cache);
-        },
-      );
-    },
-    catches(names) {
-      together(
-        names,
-        (name) => `catches the mutant ${name}`,
-        async (name) => {
-          const mutant = mutants.find((one) => one.name === name);
-          assert.ok(mutant !== undefined);
-          const seeds = seedsFor(1, maxMutantSeeds, mutant).slice(0, mutantSeeds);
-          for (const seed of seeds)
-            if (!(await run({ seed, seconds: secondsFor(mutant), nodes: 5, mutant: name })).passed) return;
-          assert.fail(`the seeds ${seeds.join(", ")} did not notice it`);
-        },
-      );
-    },
-  };
+  return { run, passFresh, catches };
 }

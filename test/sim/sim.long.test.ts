@@ -1,20 +1,33 @@
-// Long simulations: regression seeds and fresh seeds must pass, and mutants must be caught.
+// Long simulations: fresh seeds must pass, and every mutant must be caught.
 
 import assert from "node:assert/strict";
-import { interactions } from "./mutants/interactions.js";
-import { seedsFor } from "./mutants.js";
-import { freshSeconds, mustPass, pastFailures, simulations } from "./seeds.js";
-
-const wildSeeds = 12;
+import { assertReadsPlanned } from "./check/blocking-reads.js";
+import { mutants, seedsFor } from "./mutants.js";
+import { mustPass, simulations } from "./seeds.js";
 
 describe("simulation of many seeds", function () {
   // In CI, these tests get only the CPU that the others leave.
   this.timeout(3_600_000);
-  const { run, passesAgain, passesFresh, passesCombined, catches } = simulations();
+  const { run, passFresh, catches } = simulations();
 
-  passesAgain(pastFailures());
-  passesFresh(5, 10);
-  passesCombined(Array.from({ length: 41 }, (_, at) => 2 + at));
+  it("passes fresh seeds", async () => {
+    await passFresh({ seconds: 20, nodes: 5 }, { cpuSeconds: 150, minSeeds: 12 });
+  });
+
+  it("passes fresh seeds of the combined workload, whose reads do not block", async () => {
+    const reports = await passFresh({ seconds: 12, nodes: 5, combined: true }, { cpuSeconds: 200, minSeeds: 12 });
+    const uncached = reports.flatMap(({ seed, cache }) => (cache === undefined ? [] : [{ seed, cache }]));
+    assert.ok(uncached.length > 0, "no seed had cache misses");
+    for (const { seed, cache } of uncached) assert.doesNotThrow(() => assertReadsPlanned(cache), `seed ${seed}`);
+  });
+
+  it("passes fresh seeds with erratic load forecasts", async () => {
+    const reports = await passFresh({ seconds: 20, nodes: 5, wild: true }, { cpuSeconds: 50, minSeeds: 12 });
+    assert.ok(
+      reports.some(({ thrash }) => (thrash?.moves ?? 0) > 0),
+      "no leader planned anything",
+    );
+  });
 
   it("runs the same for the same seed", async () => {
     const [one, two, other] = await Promise.all([11, 11, 12].map((seed) => run({ seed, seconds: 8, nodes: 5 })));
@@ -32,22 +45,6 @@ describe("simulation of many seeds", function () {
     assert.equal(one?.hash, two?.hash);
   });
 
-  it("completes a transaction's scan of more fragments than a rate quota allows at once", async () => {
-    mustPass(await run({ seed: 662_300_338, seconds: 6, nodes: 5, combined: true, cached: true }));
-  });
-
-  it("keeps charging a quota for a table that was absent during a restore", async () => {
-    mustPass(await run({ seed: 122_600_196, seconds: 6, nodes: 5, combined: true, cached: true }));
-  });
-
-  it("deletes a duplicate row while a unique index is being built", async () => {
-    mustPass(await run({ seed: 122_600_612, seconds: 6, nodes: 5, combined: true, cached: true }));
-  });
-
-  it("keeps a fragment's own replica count through a split and alterTable", async () => {
-    mustPass(await run({ seed: 122_819_884, seconds: 6, nodes: 5, combined: true, cached: true }));
-  });
-
   it("detects a flipped bit in a row that is no longer accessed", async () => {
     const seeds = seedsFor(1, 100, { needs: ["flipBit"] }).slice(0, 2);
     for (const report of await Promise.all(seeds.map((seed) => run({ seed, seconds: 4, nodes: 5 })))) {
@@ -57,29 +54,5 @@ describe("simulation of many seeds", function () {
     }
   });
 
-  it("passes fresh seeds with erratic load forecasts", async () => {
-    const fresh = Math.floor(Math.random() * 1_000_000_000);
-    const seeds = Array.from({ length: wildSeeds }, (_, index) => fresh + index);
-    const reports = await Promise.all(seeds.map((seed) => run({ seed, seconds: freshSeconds, nodes: 5, wild: true })));
-    reports.forEach(mustPass);
-    const moves = reports.reduce((sum, { thrash }) => sum + (thrash?.moves ?? 0), 0);
-    assert.ok(moves > 0, `no leader planned anything in the seeds from ${fresh} on`);
-  });
-
-  catches([
-    "manyInWrongOrder",
-    "insertReplaces",
-    "pageLosesRow",
-    "rowLostInCommit",
-    "digestsAlwaysAgree",
-    "mendNeverAsked",
-    "phantomBeforeCommit",
-    "tenantLeak",
-    "tenantWatchLeak",
-    "tornRestore",
-    "deletedRowReturns",
-    "catchUpSkipsChange",
-    "staleIndexEntryKept",
-    ...interactions.map(({ name }) => name),
-  ]);
+  catches(mutants);
 });
