@@ -3,7 +3,7 @@
 import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
 import { decodePolicy, defaultPolicy, type Policy } from "../../src/base/config/policy.js";
 import { choiceIn } from "../../src/base/config/policy-change.js";
-import { awaitsRaise, supports } from "../../src/base/config/versions.js";
+import { awaitsRaise } from "../../src/base/config/versions.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import { type Fault, fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { quoted } from "../../src/base/kernel/quoted.js";
@@ -11,7 +11,7 @@ import { fenceHolds } from "../../src/control/ledger/drop-fence.js";
 import type { Incident, LedgerEvent } from "../../src/control/ledger/event.js";
 import { lastLsnOf } from "../../src/control/ledger/first-lsn.js";
 import { replicasOn, tableNamed } from "../../src/control/ledger/lookup.js";
-import { notRaised, unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
+import { notRaised } from "../../src/control/ledger/node-versions.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
 import { alterTable } from "./alter-table.js";
 import { reportBackup } from "./backup-reports.js";
@@ -95,8 +95,7 @@ const evaluators: Evaluators = {
     return fail("UNKNOWN_PROFILE", `there is no profile ${quoted(name)}`);
   },
   setCalendar: (_state, draft, { calendar }) => setCalendar(draft.view, calendar),
-  rereadLoadHistory: (_state, { view }) =>
-    unsupportedByCluster(view, "loadHistoryImport", "importing load history") ?? ok([{ kind: "loadHistoryImported" }]),
+  rereadLoadHistory: () => ok([{ kind: "loadHistoryImported" }]),
   moveFragment: onMoveCommand,
   cancelMove: onCancelCommand,
   rollbackMove: onRollbackCommand,
@@ -148,10 +147,6 @@ const evaluators: Evaluators = {
     const isScaling = Object.hasOwn(Object(change), "scaling");
     const problem = isScaling ? scalingMistake(state.config, draft.view, policy.value) : undefined;
     if (problem !== undefined) return fail("BAD_POLICY", problem);
-    if (policy.value.scaling?.targetShare !== undefined && !supports(draft.view, "targetShare"))
-      return fail("NOT_POSSIBLE", "scaling.targetShare needs cluster version 3; see: foreshard upgrade status");
-    if (policy.value.scaling?.overloadBudget !== undefined && !supports(draft.view, "overloadBudget"))
-      return fail("NOT_POSSIBLE", "scaling.overloadBudget needs cluster version 4; see: foreshard upgrade status");
     if (
       policy.value.scaling === undefined &&
       policyOf(draft.view).scaling === undefined &&
@@ -179,7 +174,7 @@ function reported({ incidents }: ClusterView, incident: Incident): Result<readon
 function dropTable(
   { sessions, clock }: LeaderState,
   draft: Draft,
-  { name, fence, force }: Extract<AdminRequest, { kind: "dropTable" }>,
+  { name, fence }: Extract<AdminRequest, { kind: "dropTable" }>,
   { nowMs, wallMs }: Context,
 ): Result<readonly LedgerEvent[]> {
   const table = tableNamed(draft.view, name);
@@ -191,11 +186,6 @@ function dropTable(
     (!fenceHolds(fence, draft.view, table.id, timeMs) || clock.predatesJump(fence.untilMs, nowMs))
   )
     return fail("CONFLICT", `transactions on table ${quoted(name)} may have resumed; drop it again`);
-  if (fence === undefined && force !== true && !supports(draft.view, "dropFence"))
-    return fail(
-      "NOT_POSSIBLE",
-      "the router runs an earlier version, which cannot drop a table without endangering open transactions; upgrade all routers first",
-    );
   const lastLsn = lastLsnOf(draft.view, table.id, ({ id, primary }) => {
     const status = sessions.status(primary, id);
     return status?.state === "serving" ? status.lsn : undefined;

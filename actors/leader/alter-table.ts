@@ -6,7 +6,6 @@ import { quoted } from "../../src/base/kernel/quoted.js";
 import { schemaFault } from "../../src/control/ledger/capacity.js";
 import type { LedgerEvent } from "../../src/control/ledger/event.js";
 import { userTableNamed } from "../../src/control/ledger/lookup.js";
-import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
 import { tenantKeyProblem } from "../../src/data/table/tenant.js";
 import { alteredPartitionSplits } from "./partition-splits.js";
@@ -17,8 +16,6 @@ export function alterTable(
 ): Result<readonly LedgerEvent[]> {
   const table = userTableNamed(view, request.name);
   if (table === undefined) return fail("UNKNOWN_TABLE", `there is no table ${quoted(request.name)}`);
-  const unsupported = unsupportedByCluster(view, "alterTable", "altering a table");
-  if (unsupported !== undefined) return unsupported;
   const problem = request.tenantKey == null ? undefined : tenantKeyProblem(request.tenantKey, table.key);
   if (problem !== undefined) return fail("BAD_REQUEST", problem);
   const why = schemaFault(view, table.name, request.schema);

@@ -5,7 +5,6 @@ import { clockJumpMs } from "../../src/base/kernel/cluster-clock.js";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { type BackupProgress, maxBackups } from "../../src/control/ledger/backup-reports.js";
 import type { LedgerEvent } from "../../src/control/ledger/event.js";
-import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
 
 export function reportBackup(
@@ -13,8 +12,6 @@ export function reportBackup(
   progress: BackupProgress,
   timeMs: number,
 ): Result<readonly LedgerEvent[]> {
-  const unsupported = unsupportedByCluster(view, "backupReports", "reporting a backup");
-  if (unsupported !== undefined) return unsupported;
   if (view.backups.size >= maxBackups && !view.backups.has(progress.name))
     return fail(
       "NOT_POSSIBLE",

@@ -1,6 +1,5 @@
 // Turns a request to set or clear the calendar of special days into a ledger event.
 
-import { supports } from "../../src/base/config/versions.js";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import type { LedgerEvent } from "../../src/control/ledger/event.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
@@ -11,7 +10,5 @@ export function setCalendar(view: ClusterView, calendar: SpecialCalendar | undef
     return fail("BAD_REQUEST", "the calendar is stored in the first control partition; send the request to its leader");
   // An event would make the forecasters rebuild every series.
   if (JSON.stringify(calendar) === JSON.stringify(view.calendar)) return ok([]);
-  if (!supports(view, "calendar"))
-    return fail("NOT_POSSIBLE", "a calendar needs cluster version 3; see: foreshard upgrade status");
   return ok([{ kind: "calendarChanged", ...(calendar && { calendar }) }]);
 }

@@ -1,7 +1,6 @@
 // A ledger record under construction, with a copy of the view to which its events are applied.
 // The real view changes only once the record is stored.
 
-import { storedForm } from "../../src/control/ledger/conversion.js";
 import type { LedgerEvent } from "../../src/control/ledger/event.js";
 import { applyEvent } from "../../src/control/ledger/fold.js";
 import { checkEvent } from "../../src/control/ledger/invariants.js";
@@ -10,7 +9,6 @@ import type { ClusterView } from "../../src/control/ledger/view.js";
 
 export interface Draft {
   readonly view: ClusterView;
-  /** The pending events, in the format of the current cluster version. */
   readonly events: readonly LedgerEvent[];
   emit(event: LedgerEvent): void;
 }
@@ -27,10 +25,8 @@ export function createDraft(from: ClusterView): Draft {
     emit(event) {
       if (events.length === 0) view = copyView(from);
       checkEvent(view, event);
-      for (const stored of storedForm(view, event)) {
-        events.push(stored);
-        applyEvent(view, stored);
-      }
+      events.push(event);
+      applyEvent(view, event);
     },
   };
 }

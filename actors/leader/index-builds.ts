@@ -5,7 +5,6 @@
 //   and the index stays enforced.
 
 import type { IndexStatus, ReplicaStatus } from "../../src/api/protocol/control.js";
-import { supports } from "../../src/base/config/versions.js";
 import { isReshaping } from "../../src/control/ledger/fold.js";
 import { maxNoteLength, type Task } from "../../src/control/ledger/incidents.js";
 import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
@@ -54,8 +53,8 @@ export function awaitsValidation({ unique, enforced, refused }: IndexDef): boole
   return unique !== undefined && enforced === undefined && refused === undefined;
 }
 
-export function awaitsRebuild(view: ClusterView, index: IndexDef): boolean {
-  return !index.unicode && index.refused === undefined && !awaitsValidation(index) && supports(view, "unicodeFolding");
+export function awaitsRebuild(index: IndexDef): boolean {
+  return !index.unicode && index.refused === undefined && !awaitsValidation(index);
 }
 
 /** Each replica rebuilds its own entries, so only a unique index has to wait for the primaries. */
@@ -106,14 +105,14 @@ export function buildNote(state: Sessions, view: ClusterView, table: TableDef, i
   const blocked = waiting.find((report) => isBlocked(view, report));
   if (blocked !== undefined) return `waiting for ${describe(view, blocked)}`;
   const isLocalRebuild = !awaitsValidation(index) && waiting.some(({ status }) => status?.isWhole);
-  return awaitsRebuild(view, index) || isLocalRebuild ? "being rebuilt after an upgrade" : undefined;
+  return awaitsRebuild(index) || isLocalRebuild ? "being rebuilt after an upgrade" : undefined;
 }
 
 function unfinished(state: Sessions, view: ClusterView, table: TableDef, index: IndexDef): readonly Report[] {
   if (index.refused !== undefined) return [];
   return reportsOn(state, view, table, index).filter(({ status }) => {
     if (awaitsValidation(index)) return status?.isWhole !== true;
-    if (awaitsRebuild(view, index)) return status?.duplicates === undefined;
+    if (awaitsRebuild(index)) return status?.duplicates === undefined;
     return status?.progress !== undefined;
   });
 }

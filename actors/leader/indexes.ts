@@ -5,13 +5,12 @@
 import type { Done, IndexLine } from "../../src/api/protocol/admin.js";
 import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
 import { limits } from "../../src/base/config/limits.js";
-import { supports } from "../../src/base/config/versions.js";
 import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
 import { quoted } from "../../src/base/kernel/quoted.js";
 import { isName, partitionOfTable } from "../../src/base/names/subjects.js";
 import type { LedgerEvent } from "../../src/control/ledger/event.js";
 import { tableNamed, userTableNamed } from "../../src/control/ledger/lookup.js";
-import { unsupportedByCluster, unsupportedByNodes } from "../../src/control/ledger/node-versions.js";
+import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
 import { explainPlan } from "../../src/data/indexes/explain.js";
 import { valueKeySchema } from "../../src/data/query/claims.js";
@@ -48,16 +47,12 @@ export function createIndex(
   const { view } = draft;
   const table = userTableNamed(view, request.table);
   if (table === undefined) return unknownTable(request.table);
-  if (view.unreadable.table.has(table.id)) return unreadable(table);
   if (!isName(request.name))
     return fail(
       "BAD_NAME",
       `an index name must start with a letter and have at most ${limits.nameLength} letters, digits, _ or -`,
     );
   const { caseInsensitive } = request;
-  const unsupported =
-    caseInsensitive && unsupportedByCluster(view, "caseInsensitiveIndexes", "a case-insensitive index");
-  if (unsupported !== undefined) return unsupported;
   const fields = pathsIn(request.fields);
   if (!fields.ok) return fields;
   const unnamed = fields.value.some(needsExactForm)
@@ -74,7 +69,7 @@ export function createIndex(
     return fail("NOT_POSSIBLE", `a table has at most ${limits.indexes} indexes; drop one first`, {
       limit: limits.indexes,
     });
-  const why = request.unique === undefined ? undefined : cannotBeUnique(view, table, request.unique, request.name);
+  const why = request.unique === undefined ? undefined : cannotBeUnique(table, request.unique, request.name);
   if (why !== undefined) return { ok: false, fault: why };
   const lost = fragmentsOf(view, table).find(({ primary }) => !isUp(view, primary));
   if (lost !== undefined)
@@ -87,14 +82,14 @@ export function createIndex(
     name: request.name,
     fields: fields.value,
     ...(caseInsensitive && { caseInsensitive }),
-    ...(supports(view, "unicodeFolding") && { unicode: true }),
+    unicode: true,
   };
   const failed = (table.indexes ?? []).filter((other) => !kept.includes(other));
   const create = (created: IndexDef): LedgerEvent[] => [
     ...failed.map(({ id }) => ({ kind: "indexDropped", table: table.id, index: id }) as const),
     { kind: "indexCreated", table: table.id, index: created },
   ];
-  const entersLists = supports(view, "documentQueries") && fields.value.some((path) => path.length > 1);
+  const entersLists = fields.value.some((path) => path.length > 1);
   if (request.unique === undefined) return ok(create({ ...index, ...(entersLists && { entersLists }) }));
   const unique = { ...index, unique: request.unique };
   const isLocal = request.unique === "partition" ? table.partitionSplits !== true : isOneFragment(view, table);
@@ -157,7 +152,6 @@ export function dropIndex(draft: Draft, { table: name, name: index }: Of<"dropIn
   const { view } = draft;
   const table = userTableNamed(view, name);
   if (table === undefined) return unknownTable(name);
-  if (view.unreadable.table.has(table.id)) return unreadable(table);
   const indexes = table.indexes ?? [];
   const dropped = indexes.find((one) => one.name === index);
   if (dropped === undefined) {
@@ -200,11 +194,8 @@ function taken(table: TableDef, index: IndexDef, name: string): Fault {
 }
 
 /** Rejects a uniqueness constraint that cannot be enforced. */
-function cannotBeUnique(view: ClusterView, table: TableDef, scope: UniqueScope, name: string): Fault | undefined {
-  if (scope === "table") {
-    if (isOneFragment(view, table)) return undefined;
-    return unsupportedByNodes([view], "transactions", "unique indexes on tables with several fragments");
-  }
+function cannotBeUnique(table: TableDef, scope: UniqueScope, name: string): Fault | undefined {
+  if (scope === "table") return undefined;
   if (table.partitioning === "hash" && table.key.sort !== undefined) return undefined;
   return fault(
     "NOT_POSSIBLE",
@@ -229,7 +220,7 @@ export function recordUnique(state: LeaderState, draft: Draft, wallMs: number): 
   for (const table of [...draft.view.tables.values()])
     for (const index of table.indexes ?? []) {
       if (awaitsValidation(index)) recordValidation(state, draft, table, index);
-      else if (awaitsRebuild(draft.view, index)) recordRebuild(state, draft, table, index, wallMs);
+      else if (awaitsRebuild(index)) recordRebuild(state, draft, table, index, wallMs);
     }
 }
 
@@ -250,7 +241,6 @@ export function indexLines(
   const { view } = tail;
   const table = userTableNamed(view, name);
   if (table === undefined) return unknownTable(name);
-  if (view.unreadable.table.has(table.id)) return unreadable(table);
   const primaries = (view.order.get(table.id) ?? []).flatMap((id) => {
     const fragment = view.fragments.get(id);
     return fragment === undefined ? [] : [sessions.status(fragment.primary, id)];
@@ -290,8 +280,4 @@ export function explainRead(state: LeaderState, request: Of<"explainRead">): Res
 
 function unknownTable(name: string): { ok: false; fault: Fault } {
   return fail("UNKNOWN_TABLE", `there is no table ${quoted(name)}`);
-}
-
-function unreadable({ name }: TableDef): Result<never> {
-  return fail("NOT_POSSIBLE", `the index definitions of table ${name} cannot be decoded; see: foreshard incidents`);
 }

@@ -7,7 +7,7 @@
 
 import type { AdminAnswer } from "../../src/api/protocol/admin.js";
 import { limits } from "../../src/base/config/limits.js";
-import { awaitsRaise, minClusterVersion, protocolVersion } from "../../src/base/config/versions.js";
+import { minClusterVersion, protocolVersion } from "../../src/base/config/versions.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import type { Effect, Effects, ReplyTo, WorldMessage } from "../../src/base/kernel/effect.js";
 import { none } from "../../src/base/kernel/effect.js";
@@ -94,7 +94,7 @@ function onEndKnown(state: LeaderState, leadership: Entering, lastSeq: number, c
     return [...tail.expect(lastSeq, context.nowMs), ...retrySoon];
   // With histories or without any view, the later records are skipped too.
   // Nodes that have read them then dispute the ledger.
-  const skipsAll = !awaitsRaise(tail.view) || tail.view.seq === 0;
+  const skipsAll = tail.view.histories.length > 0 || tail.view.seq === 0;
   const [from, to] = [tail.view.seq + 1, skipsAll ? lastSeq : tail.gapBefore - 1];
   noteLoss(state, context, `records ${from} to ${to} of the cluster's ledger cannot be read and were skipped`);
   leadership.sinceMs = context.nowMs;
@@ -176,7 +176,9 @@ function elect(state: LeaderState, leadership: Entering, context: Context): Effe
   state.term = Math.max(state.lease.term, tail.view.term + 1);
   const elected = { kind: "leaderElected", term: state.term, member: config.member, protocolVersion } as const;
   // Histories begin with the raise. Until then, the ledger stays usable by the release that wrote it.
-  const events: LedgerEvent[] = [awaitsRaise(tail.view) ? elected : { ...elected, history: newHistoryId(context) }];
+  const events: LedgerEvent[] = [
+    tail.view.histories.length === 0 ? elected : { ...elected, history: newHistoryId(context) },
+  ];
   if (tail.view.logGroups === 0) {
     const { logGroups, partitions } = config;
     const created = { kind: "clusterCreated", logGroups, partitions, createdMs: context.wallMs } as const;

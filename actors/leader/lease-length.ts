@@ -2,9 +2,7 @@
 // Invariant (I7): no valid lease is longer than the ledger says, so every successor knows how long to wait.
 // - A longer length is stored before it is granted.
 // - A shorter one is granted at once, and stored when the leases of earlier leaders have expired.
-// - Release 0.3 assumes the default length, which therefore applies until the cluster version is raised.
 
-import { supports } from "../../src/base/config/versions.js";
 import type { LedgerEvent } from "../../src/control/ledger/event.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
 import type { LeaderConfig } from "./config.js";
@@ -30,5 +28,5 @@ export function leaseChange(
 ): LedgerEvent | undefined {
   const storedMs = view.leaseMs ?? timing.nodeLeaseMs;
   const isDue = leaseMs > storedMs || (leaseMs < storedMs && haveInheritedExpired);
-  return isDue && supports(view, "leaseLength") ? { kind: "leaseChanged", leaseMs } : undefined;
+  return isDue ? { kind: "leaseChanged", leaseMs } : undefined;
 }

@@ -3,7 +3,6 @@
 // primary for a while, and that wait grows with every move. A log leaves a stream that cannot be trimmed without
 // waiting, and its last moves are reserved for that.
 
-import { supports } from "../../src/base/config/versions.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import { maxSegment, segmentOf } from "../../src/base/names/log-segments.js";
 import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
@@ -39,7 +38,6 @@ export class LogMover {
   }
 
   advance(draft: Draft, sessions: Sessions, { nowMs }: Context, pinned: ReadonlySet<number> = new Set()): void {
-    if (!supports(draft.view, "logMoves")) return;
     const isDue = nowMs >= this.checkAtMs;
     // A truncated ledger may have lost the start of a move, so all fragments are checked from time to time.
     const candidates = isDue ? [...draft.view.fragments.keys()] : pendingMoves(draft.view);

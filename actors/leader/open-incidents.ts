@@ -1,7 +1,6 @@
 // Raises incidents for stalled work, and ends open incidents whose condition is over.
 // The ledger says which incidents are open, so a new leader neither repeats them nor ends them without evidence.
 
-import { supports } from "../../src/base/config/versions.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
 import { Progress } from "../../src/control/health/progress.js";
@@ -40,7 +39,7 @@ export class OpenIncidents {
 
   review(draft: Draft, tasks: () => readonly Task[], { nowMs, wallMs }: Context): void {
     const { view } = draft;
-    if (nowMs < this.dueAtMs || !supports(view, "stallIncidents") || !this.hasAllReports(view)) return;
+    if (nowMs < this.dueAtMs || !this.hasAllReports(view)) return;
     this.dueAtMs = nowMs + reviewEveryMs;
     if (this.term !== view.term) this.watched.clear();
     this.term = view.term;

@@ -4,7 +4,6 @@ import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { quoted } from "../../src/base/kernel/quoted.js";
 import type { LedgerEvent } from "../../src/control/ledger/event.js";
 import { progressTableOf, userTableNamed } from "../../src/control/ledger/lookup.js";
-import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
 import type { Draft } from "./draft.js";
 import { nameForValues } from "./indexes.js";
 import type { LeaderState } from "./state.js";
@@ -18,8 +17,5 @@ export function createProgressTable(state: LeaderState, draft: Draft, owner: str
   // No index has the id 0, so the name is not that of a dropped index either.
   const name = nameForValues(state, view, `${owner}--updates`, 0);
   const shape = { partitioning: "hash", key: { partition: "string" }, fragments: 1, splitAt: [] } as const;
-  return (
-    unsupportedByCluster(view, "rangeUpdates", "updateRange") ??
-    makeTable(state, draft, { kind: "createTable", name, replicas: table.replicas, ...shape }, owner)
-  );
+  return makeTable(state, draft, { kind: "createTable", name, replicas: table.replicas, ...shape }, owner);
 }

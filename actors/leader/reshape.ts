@@ -7,7 +7,6 @@
 import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
 import type { ReplicaStatus } from "../../src/api/protocol/control.js";
 import { limits } from "../../src/base/config/limits.js";
-import { supports } from "../../src/base/config/versions.js";
 import { compareBytes } from "../../src/base/kernel/bytes.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
@@ -245,7 +244,7 @@ function recordSplit(state: LeaderState, draft: Draft, { fragment, child, by }: 
   const upperLoad = state.planner.cutter.shareOf(child) ?? sampled;
   if (cut?.child === child) {
     const split = { fragment, child, at: cut.at, baseLsn: cut.lsn, baseHash: cut.hash, atMs };
-    const cause = supports(draft.view, "plannedSplits") ? causeOf(by) : undefined;
+    const cause = causeOf(by);
     draft.emit({
       kind: "fragmentSplit",
       ...split,
@@ -259,7 +258,7 @@ function recordMerge(state: LeaderState, draft: Draft, { left, right, by, starte
   const { joined, bytes = 0 } = servingStatus(state, draft, left) ?? {};
   if (joined?.right === right) {
     const { lsn, rightLsn, changedLsn } = joined;
-    const size = causeOf(by) === undefined && supports(draft.view, "plannedSplits") && { mergedBytes: bytes };
+    const size = causeOf(by) === undefined && { mergedBytes: bytes };
     draft.emit({ kind: "fragmentsMerged", left, right, lsn, rightLsn, changedLsn, atMs, ...size });
     return;
   }

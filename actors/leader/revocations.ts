@@ -3,7 +3,6 @@
 import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import type { LedgerEvent } from "../../src/control/ledger/event.js";
-import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
 import {
   clockMarginMs,
   expiredRevocations,
@@ -21,8 +20,6 @@ export function revokeCredentials(
   { key, isById }: Extract<AdminRequest, { kind: "revokeCredentials" }>,
   timeMs: number,
 ): Result<readonly LedgerEvent[]> {
-  const unsupported = unsupportedByCluster(view, "tenantCredentials", "revoking tenant credentials");
-  if (unsupported !== undefined) return unsupported;
   const atMs = Math.max(Math.ceil(timeMs), (view.revocations.get(key)?.atMs ?? 0) + 1);
   const stored = view.revocations.size - expiredRevocations(view.revocations, atMs).length;
   const limit = isById ? maxRevocationsById : maxRevocations;
@@ -41,8 +38,6 @@ export function importRevocations(
   { revocations }: Extract<AdminRequest, { kind: "importRevocations" }>,
   timeMs: number,
 ): Result<readonly LedgerEvent[]> {
-  const unsupported = unsupportedByCluster(view, "storedLogins", "importing revocations");
-  if (unsupported !== undefined) return unsupported;
   const latest = new Map<string, number>();
   for (const [key, atMs] of revocations) {
     const knownMs = latest.get(key) ?? view.revocations.get(key)?.atMs ?? 0;

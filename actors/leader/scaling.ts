@@ -8,7 +8,6 @@ import type { Context } from "../../src/base/kernel/context.js";
 import type { Effects } from "../../src/base/kernel/effect.js";
 import { none } from "../../src/base/kernel/effect.js";
 import { subjects } from "../../src/base/names/subjects.js";
-import { nodeTargetIn } from "../../src/control/ledger/conversion.js";
 import type { LedgerEvent } from "../../src/control/ledger/event.js";
 import type { ClusterView, NodeView } from "../../src/control/ledger/view.js";
 import { activeNodes, type ScaledNode } from "../../src/prediction/scaling/nodes.js";
@@ -143,7 +142,7 @@ export function scalingReport(state: LeaderState, wallMs: number): object | unde
 
 /** Publishes a new target node count once it is in the ledger. */
 export function announceScaling({ config, scaling }: LeaderState, events: readonly LedgerEvent[]): Effects {
-  const order = nodeTargetIn(events);
+  const order = events.findLast((event) => event.kind === "nodeTargetChanged")?.target;
   if (order === undefined || order.atMs <= scaling.announcedMs) return none;
   scaling.announcedMs = order.atMs;
   const { nodes, why, atMs } = order;

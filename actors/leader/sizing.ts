@@ -3,7 +3,6 @@
 // - A fragment that a user merged is not split by size until it has grown considerably.
 // - Such a split reads the fragment and blocks its moves, so a node runs one at a time, and none during a resize.
 
-import { supports } from "../../src/base/config/versions.js";
 import { emptyBytes, sameBytes } from "../../src/base/kernel/bytes.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import type { FragmentId } from "../../src/base/names/subjects.js";
@@ -28,7 +27,7 @@ export function sizeFragments(state: LeaderState, draft: Draft, context: Context
   if (context.nowMs < sizing.nextAtMs) return;
   sizing.nextAtMs = context.nowMs + Math.max(pauseMs, pauseMsPerFragment * view.fragments.size);
   const round: SizingRound = { state, draft, context, policy: policyOf(view) };
-  if (config.fragmentBytes === 0 || !round.policy.splits || !supports(view, "plannedSplits")) return;
+  if (config.fragmentBytes === 0 || !round.policy.splits) return;
   for (const id of sizing.fragments.keys()) if (!view.fragments.has(id)) sizing.fragments.delete(id);
   const large: Sized[] = [];
   for (const table of view.tables.values()) {

@@ -1,7 +1,6 @@
 // Records the sizes of tables, forecasts their growth, and gives autoscaling its minimum node count.
 // Invariant: while a size is unknown, nothing is recorded and no scale-in is allowed.
 
-import { supports } from "../../src/base/config/versions.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import type { NodeId } from "../../src/base/names/subjects.js";
 import type { StorageOutlook } from "../../src/control/health/report.js";
@@ -59,7 +58,7 @@ const checkEveryMs = 500;
 
 export function recordSizes(state: LeaderState, draft: Draft, { nowMs, wallMs }: Context): void {
   const { view } = draft;
-  if (nowMs < (state.sizesAtMs ?? nowMs) || view.partition !== 0 || !supports(view, "sizeHistory")) return;
+  if (nowMs < (state.sizesAtMs ?? nowMs) || view.partition !== 0) return;
   state.sizesAtMs = nowMs + checkEveryMs;
   const { bytes, areComplete } = sizesOf(state, view);
   let spaceBytes = 0;

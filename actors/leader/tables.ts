@@ -2,7 +2,6 @@
 
 import type { AdminRequest } from "../../src/api/protocol/admin-codec.js";
 import { limits } from "../../src/base/config/limits.js";
-import { supports } from "../../src/base/config/versions.js";
 import { type Fault, fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { isName, partitionOfTable } from "../../src/base/names/subjects.js";
 import { capacityFault, schemaFault } from "../../src/control/ledger/capacity.js";
@@ -106,11 +105,6 @@ export function validateNewTable(
   if (tableNamed(draft.view, name) !== undefined) return fail("TABLE_EXISTS", `there is a table ${name} already`);
   if (draft.view.tables.size >= limits.tables)
     return fail("NOT_POSSIBLE", `a control partition holds at most ${limits.tables} tables; drop one first`);
-  if (request.tenantKey !== undefined && !supports(draft.view, "tenantKeys"))
-    return fail(
-      "NOT_POSSIBLE",
-      "a tenant key needs cluster version 3; finish the upgrade first (see: foreshard upgrade status)",
-    );
   if (replicas > limits.replicas)
     return fail("BAD_REQUEST", `replicas must be from 1 to ${limits.replicas}, not ${replicas}`);
   if (partitioning === "hash" && splitAt.length > 0)

@@ -1,20 +1,12 @@
 // Handles the operations that set and show the calendar of special days.
 
 import type { BodyOf } from "../../src/api/protocol/operations.js";
-import { baseClusterVersion, featureVersions } from "../../src/base/config/versions.js";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
 import { calendarOf, daysOf } from "../../src/prediction/calendar/days.js";
 import type { SpecialCalendar } from "../../src/prediction/forecast/calendar.js";
 
-/** `view` is that of the first control partition, which stores the calendar. */
-export function decodeCalendar(
-  view: ClusterView | undefined,
-  { timeZone, days }: BodyOf<"setCalendar">,
-): Result<SpecialCalendar> {
-  // An older leader would not know the request. A current one checks the cluster version itself.
-  if ((view?.leaderVersion ?? baseClusterVersion) < featureVersions.calendar)
-    return fail("NOT_POSSIBLE", "a calendar needs cluster version 3; see: foreshard upgrade status");
+export function decodeCalendar({ timeZone, days }: BodyOf<"setCalendar">): Result<SpecialCalendar> {
   const calendar = calendarOf({
     timeZone: timeZone ?? "UTC",
     days: days.map((day) => (typeof day === "string" ? { from: day } : day)),

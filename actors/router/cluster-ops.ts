@@ -88,8 +88,8 @@ export const clusterOps: ClusterOps = {
   profiles: ({ tracker, locations }, pending, _body, { wallMs }) =>
     tracker.reply(pending, { profiles: profileLines(locations.views(), wallMs) }),
   calendar: ({ tracker, locations }, pending) => tracker.reply(pending, calendarReply(locations.views()[0])),
-  setCalendar({ tracker, locations, leaders }, pending, body, context) {
-    const decoded = decodeCalendar(locations.views()[0], body);
+  setCalendar({ tracker, leaders }, pending, body, context) {
+    const decoded = decodeCalendar(body);
     if (!decoded.ok) return tracker.reject(pending, decoded.fault);
     const calendar = decoded.value;
     const done = (): Effects => tracker.reply(pending, { timeZone: calendar.timeZone, days: calendar.periods.length });

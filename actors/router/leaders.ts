@@ -204,10 +204,9 @@ export function createLeaders(
 }
 
 /** The lowest protocol version of a leader that understands the whole request. */
-function requiredVersion({ requires, fieldsRequire = {} }: LeadersOperation, body: Fields): number {
+function requiredVersion({ fieldsRequire = {} }: LeadersOperation, body: Fields): number {
   const used = Object.entries(fieldsRequire).filter(([field]) => (body[field] ?? false) !== false);
-  const features = [requires, ...used.map(([, feature]) => feature)];
-  return Math.max(...features.map((feature) => (feature === undefined ? 0 : featureVersions[feature])));
+  return Math.max(0, ...used.map(([, feature]) => (feature === undefined ? 0 : featureVersions[feature])));
 }
 
 function outdatedLeader(partition: number): Fault {

@@ -5,7 +5,6 @@ import type { Effects } from "../../src/base/kernel/effect.js";
 import type { NodeSurvey } from "./node-survey.js";
 import type { PendingRequest } from "./request-tracker.js";
 import type { Services } from "./services.js";
-import { olderNode } from "./transactions/begin.js";
 
 export function requestPause(
   services: Services & { readonly survey: NodeSurvey },
@@ -13,8 +12,6 @@ export function requestPause(
   { token, forMs, tables }: BodyOf<"pauseTransactions">,
 ): Effects {
   const { tracker, locations, survey } = services;
-  const old = olderNode(services);
-  if (old !== undefined) return tracker.reject(pending, old);
   return survey.ask(pending, { kind: "pause", token, forMs }, (answers, silent) => {
     const paused = answers.flatMap(({ reply }) => ("paused" in reply ? reply.paused : []));
     const free = new Set(paused.flatMap(({ quiet }) => quiet));

@@ -122,7 +122,7 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
     if (op === "checkSchema") return onCheckSchema(pending, table, body, context);
     const startOperation = transactionOperations.get(op);
     if (startOperation !== undefined) return startOperation(transactions, pending, table, body, context);
-    const query = decodeQuery(op, body, table.def, hash, locations.views()[0]);
+    const query = decodeQuery(op, body, table.def, hash);
     if (!query.ok) return tracker.reject(pending, query.fault);
     tracker.setDeadline(pending, query.value.deadlineMs, context);
     const { value } = query;
@@ -144,7 +144,7 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
 
   /** A client validates the request before it forwards it, because encoding would alter values such as undefined. */
   function onDeleteRange(pending: PendingRequest, { def }: Located, body: unknown, context: Context): Effects {
-    const request = decodeDeleteRange(body, { table: def, hash, cluster: locations.views()[0] });
+    const request = decodeDeleteRange(body, { table: def, hash });
     if (!request.ok) return tracker.reject(pending, request.fault);
     return services.config.reach === "edge"
       ? forwardedSteps.forward(pending, def.name, "deleteRange", body, request.value.deadlineMs, context)
@@ -152,7 +152,7 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
   }
 
   function onUpdateRange(pending: PendingRequest, table: Located, body: unknown, context: Context): Effects {
-    const request = decodeUpdateRange(body, { table: table.def, hash, cluster: locations.views()[0] });
+    const request = decodeUpdateRange(body, { table: table.def, hash });
     if (!request.ok) return tracker.reject(pending, request.fault);
     return services.config.reach === "edge"
       ? forwardedSteps.forward(pending, table.def.name, "updateRange", body, request.value.deadlineMs, context)

@@ -1,7 +1,6 @@
 // Reports revocations of tenant credentials, from a view that includes all that were completed before the request.
 
 import type { BodyOf } from "../../src/api/protocol/operations.js";
-import { supports } from "../../src/base/config/versions.js";
 import type { Effects } from "../../src/base/kernel/effect.js";
 import { fault } from "../../src/base/kernel/fault.js";
 import { revocationKey, revokedAtMs } from "../../src/control/ledger/revocations.js";
@@ -9,7 +8,7 @@ import type { PendingRequest } from "./request-tracker.js";
 import type { Services } from "./services.js";
 
 const revocationsPerPage = 10_000;
-const tooEarly = fault("NOT_POSSIBLE", "tenant credentials need cluster version 3; complete the upgrade first");
+const notLoaded = fault("UNAVAILABLE", "the router has not read the ledger yet; try again");
 
 export function reportRevocation(
   { barrier, locations, tracker }: Services,
@@ -18,7 +17,7 @@ export function reportRevocation(
 ): Effects {
   return barrier.wait(pending, 0, () => {
     const [view] = locations.views();
-    if (view === undefined || !supports(view, "tenantCredentials")) return tracker.reject(pending, tooEarly);
+    if (view === undefined) return tracker.reject(pending, notLoaded);
     const isIdRevoked = id !== undefined && view.revocations.has(revocationKey(tenant, id));
     return tracker.reply(pending, { revokedAtMs: revokedAtMs(view, tenant), isIdRevoked });
   });

@@ -180,7 +180,7 @@ export function createTableChanges(
       const gone = (): object | undefined => (locations.table(name) === undefined ? { dropped: name } : undefined);
       const done = (): Effects => waitFor(pending, `table ${name} was dropped`, gone);
       const wasDone = ({ code }: Fault): boolean => isKnown && code === "UNKNOWN_TABLE";
-      const request = dropRequest(locations.views(), name, guard?.fence);
+      const request = dropRequest(name, guard?.fence);
       return submit(name, { pending, request, wasDone, done, conflicted: guard?.expired }, context);
     },
     split(pending, { table, fragment, at }, context) {

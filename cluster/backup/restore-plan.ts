@@ -8,7 +8,6 @@ import { supports } from "../../src/base/config/versions.js";
 import { fault } from "../../src/base/kernel/fault.js";
 import type { Hash } from "../../src/base/kernel/hash.js";
 import { partitionOfTable } from "../../src/base/names/subjects.js";
-import { nodeSupports } from "../../src/control/ledger/node-versions.js";
 import { withRetries } from "../bulk/retry.js";
 import { type Client, FaultError } from "../client/index.js";
 import { loadHash } from "../platform/hash.js";
@@ -149,18 +148,12 @@ async function checkCluster(
   const { nodes, partitions } = await withRetries(() => client.cluster.nodes());
   const up = nodes.filter(({ state }) => state === "up");
   const usable = up.filter(({ draining }) => !draining).length;
-  const older = up.find(
-    (node) =>
-      "incarnation" in node && !nodeSupports({ ...node, incarnation: String(node.incarnation) }, "transactions"),
-  );
   for (const target of targets) {
     const { name } = target.options;
     const { name: old, replicas } = target.entry;
     const taken = `table ${name} already exists: restore under another name (--as ${old}=NEW), or drop it`;
     if (existing.has(name)) throw new FaultError(fault("TABLE_EXISTS", taken));
     if (usable === 0) throw new FaultError(fault("UNAVAILABLE", `no node can hold ${name}: start or undrain one`));
-    if (older !== undefined && hiddenTables(target) > 0)
-      throw refusal(`${name} has a unique index, which node ${older.id} is too old for: upgrade all hosts first`);
     if (replicas > usable) notes.push(`${name} has ${usable} of its ${replicas} replicas until more nodes join`);
   }
   checkTableLimit(existing, targets, (name) => partitionOfTable(hash.h32(Buffer.from(name)), partitions.length));

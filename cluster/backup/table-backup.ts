@@ -1,6 +1,5 @@
 // The tables of a running backup, with the rows and changes that have been stored so far.
 
-import { featureVersions } from "../../src/base/config/versions.js";
 import type { Hash } from "../../src/base/kernel/hash.js";
 import { watchPlaceOf } from "../../src/data/query/cursor.js";
 import type { WatchMark } from "../../src/data/query/query.js";
@@ -55,12 +54,11 @@ export class TableBackups {
   /** Continues each table from `saved` if it descends from that, and otherwise begins a full copy. */
   async open(names: readonly string[], saved: Progress): Promise<JournalFollower> {
     const { options, bySource } = this;
-    const { tables, clusterCreatedMs, clusterVersion = 0 } = await identifyCluster(options.client);
+    const { tables, clusterCreatedMs } = await identifyCluster(options.client);
     const states = new Map(saved.tables.map((state) => [state.table, state]));
     const verifiable = saved.bookmark?.positions.filter((one) => names.includes(one.name) && this.hasHashes(one)) ?? [];
     // Table and fragment numbers repeat in another cluster.
-    const isSameCluster =
-      saved.bookmark?.clusterCreatedMs === clusterCreatedMs && clusterVersion >= featureVersions.cursorHistories;
+    const isSameCluster = saved.bookmark?.clusterCreatedMs === clusterCreatedMs;
     const ids = new Map(tables.map(({ name, id }) => [name, id]));
     const positions = verifiable.filter(({ name, id }) => isSameCluster && ids.get(name) === id);
     for (const { name, source } of positions) bySource.set(source, await this.begin(name, states.get(name)));

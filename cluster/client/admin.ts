@@ -321,7 +321,7 @@ export class Admin {
     await this.ask("releaseNode", { node });
   }
 
-  /** Returns the cluster version. Throws `NOT_POSSIBLE` while a leader runs release 0.2, which implies version 2. */
+  /** Returns the cluster version. */
   async clusterVersion(): Promise<ClusterVersionInfo> {
     return (await this.ask("clusterVersion", {})) as unknown as ClusterVersionInfo;
   }

@@ -1,7 +1,7 @@
 // The secrets behind tenant credentials. They are derived from the supervisors' NATS password, so every supervisor and
 // the server configuration agree on them without another file, and no other kind of host can compute them.
-// A password is a signature of the user name, so a backup needs only the public key to keep credentials valid. Below
-// cluster version 4 it is a keyed hash, which release 0.3 can check.
+// A password is a signature of the user name, so a backup needs only the public key to keep credentials valid. Those
+// issued below cluster version 4 are keyed hashes, and are still accepted.
 
 import {
   createHmac,

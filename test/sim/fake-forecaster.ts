@@ -10,7 +10,6 @@ import {
   type TotalNews,
 } from "../../src/api/protocol/forecast.js";
 import { encodeNews } from "../../src/api/protocol/forecast-codec.js";
-import { supports } from "../../src/base/config/versions.js";
 import type { Random } from "../../src/base/kernel/random.js";
 import { subjects } from "../../src/base/names/subjects.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
@@ -119,14 +118,13 @@ export class FakeForecaster {
   }
 
   private scaling(): object {
-    const hasTarget = this.isThrifty && supports(this.views()[0], "targetShare");
-    const budget = this.splits && supports(this.views()[0], "overloadBudget") && { overloadBudget: 0.01 };
+    const budget = this.splits && { overloadBudget: 0.01 };
     return {
       ...budget,
       leastNodes: 3,
       mostNodes: 8,
       horizonMs: horizonSteps * slotMs,
-      ...(hasTarget && { targetShare: 0.9 }),
+      ...(this.isThrifty && { targetShare: 0.9 }),
     };
   }
 

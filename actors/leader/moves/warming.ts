@@ -2,7 +2,6 @@
 // Invariant: a handover waits for at most `warmingMs`, or twice that if the successor changes. A failover never waits.
 
 import type { WarmingRequest } from "../../../src/api/protocol/warming.js";
-import { supports } from "../../../src/base/config/versions.js";
 import { type Effects, none, type WorldMessage } from "../../../src/base/kernel/effect.js";
 import { type NodeId, subjects } from "../../../src/base/names/subjects.js";
 import type { FragmentView } from "../../../src/control/ledger/view.js";
@@ -21,8 +20,7 @@ export function warmUp(state: LeaderState, fragment: FragmentView, to: NodeId): 
   const known = warming.get(id);
   if (known?.epoch === epoch && (known.to === to || !known.isDone || known.isSecond)) return known.isDone;
   const { bytes = 0 } = state.sessions.status(primary, id) ?? {};
-  if (bytes < (state.config.minWarmedBytes ?? defaultMinBytes) || !supports(state.tail.view, "cacheWarming"))
-    return true;
+  if (bytes < (state.config.minWarmedBytes ?? defaultMinBytes)) return true;
   const ticket = state.tickets.next();
   warming.set(id, { to, epoch, ticket, isDone: false, isSecond: known?.epoch === epoch });
   const body: WarmingRequest = { kind: "warm", fragment: id, withinMs: warmingMs };

@@ -2,7 +2,6 @@
 // under every policy, so that its plan can be shown before anyone relies on it.
 
 import { defaultPolicy, type Policy, type ScalingPolicy } from "../../../src/base/config/policy.js";
-import { supports } from "../../../src/base/config/versions.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import { formatDuration } from "../../../src/base/text/duration.js";
 import type { ClusterView } from "../../../src/control/ledger/view.js";
@@ -107,7 +106,7 @@ function moveMsOf(inputs: Inputs): number {
     (memory.measuredMoveMs !== undefined && hasMeasuredResize(view.pastMoves, "join"));
   const fullMs = fillMs(inputs, view.pastMoves);
   if (isMeasured) memory.measuredMoveMs = fullMs;
-  return memory.measuredMoveMs ?? fullMs * (supports(view, "changeTracking") ? assumedChangedShare : 1);
+  return memory.measuredMoveMs ?? fullMs * assumedChangedShare;
 }
 
 /** The time until a node without parked data could hold its share. */

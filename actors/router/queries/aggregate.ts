@@ -4,7 +4,7 @@ import { ok } from "../../../src/base/kernel/fault.js";
 import { createGroups, encodeGroups, finishGroups, mergeGroups } from "../../../src/data/query/aggregate.js";
 import { brokenCursor, encodeStepCursor } from "../../../src/data/query/cursor.js";
 import type { QueryHandler } from "../services.js";
-import { type Accumulator, canResume, otherResult, Step } from "./steps.js";
+import { type Accumulator, otherResult, Step } from "./steps.js";
 
 export const startAggregate: QueryHandler<"aggregate"> = (services, pending, table, query, context) => {
   const request = { services, pending, table, query };
@@ -20,7 +20,7 @@ export const startAggregate: QueryHandler<"aggregate"> = (services, pending, tab
   const accumulator: Accumulator = {
     opFor: ({ from, to }) => ({
       ...{ op: "aggregate", from, to, filter, groupBy, aggregates, read },
-      ...(canResume(request) && { isResumable: true }),
+      isResumable: true,
     }),
     add(result) {
       if (result.op !== "aggregate") return otherResult;

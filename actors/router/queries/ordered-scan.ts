@@ -23,7 +23,7 @@ import { rowOf } from "../rows.js";
 import { rejectForFragment, send } from "../services.js";
 import { searchInSteps } from "./ordered-steps.js";
 import { addExamined, type ExaminedByFragment, maxReplyBytes, noRoom, pageBytesOf, planField } from "./page.js";
-import { canResume, type ScanRequest } from "./steps.js";
+import type { ScanRequest } from "./steps.js";
 import { orderTuning } from "./tuning.js";
 
 type Budget = Pick<ScanOp, "maxBytes" | "maxEntries" | "isProbe" | "isResumable">;
@@ -63,9 +63,8 @@ export function scanInOrder(request: OrderedRequest, context: Context): Effects 
   return parts.length === 0 ? advance(scan, context) : readAll(scan, [...parts], context);
 }
 
-function mayTakeSteps(request: OrderedRequest): boolean {
-  const { query, orElse } = request;
-  return query.partial === true && !query.explain && orElse === undefined && canResume(request);
+function mayTakeSteps({ query, orElse }: OrderedRequest): boolean {
+  return query.partial === true && !query.explain && orElse === undefined;
 }
 
 function unreadPart(range: PositionRange, budget: Budget, descending: boolean): Part {

@@ -9,7 +9,7 @@ import { withWarnings } from "../../../src/data/query/list-warnings.js";
 import type { TableDef } from "../../../src/data/table/table.js";
 import type { RouterConfig } from "../config.js";
 import type { QueryOf } from "../services.js";
-import { canResume, type ScanRequest } from "./steps.js";
+import type { ScanRequest } from "./steps.js";
 import { scanTuning } from "./tuning.js";
 
 /**
@@ -28,7 +28,7 @@ export const noRoom = fault("OVERLOADED", "the router's reply buffers are full; 
 
 /** Whether a page reports `rowsExamined` as its progress. The count includes the rows of all tenants. */
 export function countsRows(request: ScanRequest): boolean {
-  return request.query.partial === true && !request.pending.isTenant && canResume(request);
+  return request.query.partial === true && !request.pending.isTenant;
 }
 
 export type ExaminedByFragment = Map<FragmentId, Examined>;

@@ -38,7 +38,7 @@ export function exportUpdates(
   const read = (now: Context): Effects => {
     const hidden = hiddenTableOf(services, table);
     if (hidden === undefined) return tracker.reply(pending, { rows: [], cursor: null });
-    const target = { table: hidden.def, hash, cluster: locations.views()[0] };
+    const target = { table: hidden.def, hash };
     const scan = decodeScanBody({ limit: pageRows, cursor }, target);
     pending.amendReply = (reply) => {
       const { rows } = fieldsOf(reply);

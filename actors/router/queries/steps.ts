@@ -3,7 +3,6 @@
 //   fragments, so a row counts once whatever is split, merged or moved, and any step can be repeated on any router.
 // - Only a `partial` query is interrupted, and then it gets none of its result.
 
-import { supports } from "../../../src/base/config/versions.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import { type Effects, none } from "../../../src/base/kernel/effect.js";
 import { fail, type Result, retryOf } from "../../../src/base/kernel/fault.js";
@@ -39,11 +38,6 @@ export interface Accumulator {
   /** The reply of a step that leaves these ranges. */
   interim(unread: readonly Unread[]): object;
   finish(): Result<object>;
-}
-
-/** Whether all nodes and routers can continue an interrupted read. */
-export function canResume({ services, table }: RangeRequest): boolean {
-  return supports(services.locations.views()[table.partition], "resumableReads");
 }
 
 export function isStepOver({ pending, query }: RangeRequest, { nowMs }: Context): boolean {
@@ -105,7 +99,7 @@ export class Step {
       const result = accumulator.finish();
       return result.ok ? services.tracker.reply(pending, result.value) : services.tracker.reject(pending, result.fault);
     }
-    if (this.hasAdvanced && isStepOver(request, context) && canResume(request))
+    if (this.hasAdvanced && isStepOver(request, context))
       return reading.size === 0 ? services.tracker.reply(pending, this.interim()) : none;
     this.divide();
     const idle = this.unread.filter((range) => !reading.has(range));

@@ -14,7 +14,6 @@ import type { Effects } from "../../../src/base/kernel/effect.js";
 import { type Fault, fault, ok, retryOf } from "../../../src/base/kernel/fault.js";
 import { mayHaveLostWrites } from "../../../src/base/kernel/lost-versions.js";
 import { progressTableOf } from "../../../src/control/ledger/lookup.js";
-import { unsupportedByCluster } from "../../../src/control/ledger/node-versions.js";
 import { digestOf } from "../../../src/data/fragment/request-digest.js";
 import { newTransactionId } from "../../../src/data/query/phase.js";
 import { rebound } from "../../../src/data/query/restored-progress.js";
@@ -86,8 +85,6 @@ export function startUpdateRange(
     if (hidden !== undefined) return new Step(transactions, pending, table, hidden, update, id).run(now);
     const again = (): Effects => withLatestTable(services, pending, table, (_, later) => prepare(true, later));
     if (!isCurrent || view === undefined) return again();
-    const unsupported = unsupportedByCluster(view, "rangeUpdates", "updateRange");
-    if (unsupported !== undefined) return tracker.reject(pending, unsupported.fault);
     if (cursor !== undefined) return tracker.reject(pending, unknownUpdate);
     const request = { kind: "createProgressTable", table: table.def.name } as const;
     return leaders.submit({ pending, partition: table.partition, request, changes: false, done: again }, now);
@@ -131,8 +128,8 @@ class Step {
   /** `failure` is reported unless another request has advanced the update, which may be its cause. */
   run(context: Context, failure?: Fault): Effects {
     const { transactions, pending, hidden, position, update } = this;
-    const { hash, locations } = transactions.services;
-    const target = { table: this.table.def, hash, cluster: locations.views()[0] };
+    const { hash } = transactions.services;
+    const target = { table: this.table.def, hash };
     const onRow = (row: ReadRow | undefined, later: Context): Effects => {
       const progress = row === undefined ? notBegun(this.digest) : progressIn(rebound(row, update, target));
       if (row === undefined && update.cursor !== undefined) return this.fail(unknownUpdate);

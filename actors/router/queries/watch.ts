@@ -9,7 +9,6 @@
 // - An answer without `more` has read every log to its end.
 
 import { limits } from "../../../src/base/config/limits.js";
-import { supports } from "../../../src/base/config/versions.js";
 import { type Bytes, emptyBytes } from "../../../src/base/kernel/bytes.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import { type Effects, none } from "../../../src/base/kernel/effect.js";
@@ -286,16 +285,12 @@ function collect(
   if (lastLsn !== mark.lsn) watch.newBytes += bytes;
   watch.changes.push(...changes);
   if (page !== undefined) watch.pages.push(page);
-  const hash = keepsHashes(watch) || mark.hash !== undefined ? lastHash : undefined;
+  const hash = watch.query.hashes !== false || mark.hash !== undefined ? lastHash : undefined;
   watch.marks.set(fragment, { fragment, lsn: lastLsn, seq: lastSeq, ...(hash !== undefined && { hash }) });
   if (more !== true && (child === undefined || watch.marks.has(child))) watch.caughtUp.add(fragment);
   if (lastLsn === mark.lsn) watch.stalled.set(fragment, ended.length);
   else watch.stalled.delete(fragment);
   return undefined;
-}
-
-function keepsHashes({ services, table, query }: Watch): boolean {
-  return query.hashes !== false && supports(services.locations.views()[table.partition], "cursorHistories");
 }
 
 /**

@@ -1,11 +1,7 @@
 // Put, insert, update, change, delete and batch: one atomic write to one table, applied once per request id (I5). A
 // write to a single fragment is one operation. A transaction carries a batch that spans fragments, and a write that
-// changes values of a unique index. Below cluster version 3, the data must stay readable for release 0.2, which has no
-// receipts (the row versions that a transaction records). A batch must then stay within one fragment, and its returned
-// documents are cached with the request id instead of with the receipts.
+// changes values of a unique index.
 
-import { limits } from "../../../src/base/config/limits.js";
-import { supports } from "../../../src/base/config/versions.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import type { Effects } from "../../../src/base/kernel/effect.js";
 import { type Fault, fault } from "../../../src/base/kernel/fault.js";
@@ -17,9 +13,7 @@ import type { Call } from "../call.js";
 import type { Located } from "../locations.js";
 import { memoryLimitReached } from "../request-tracker.js";
 import { mayHaveBeenApplied } from "../retry-decision.js";
-import { keyText } from "../rows.js";
 import { type OperationSpec, type QueryHandler, send } from "../services.js";
-import { olderNode } from "../transactions/begin.js";
 import {
   createMaintenance,
   type IndexMaintenance,
@@ -43,13 +37,10 @@ export function writer(transactions: Coordinator): QueryHandler<"write"> {
     if (!services.tracker.reserveBytes(pending, bytes)) return services.tracker.reject(pending, memoryLimitReached);
     const write: Write = { services, pending, table, query, requestId, bytes };
     const takesValues = table.def.indexes?.some(isGlobalUnique) === true && steps.every(({ act }) => act === "insert");
-    // Ask a primary before rejecting a batch that spans fragments: it may have applied the batch already, or know that
-    // the cluster version was raised.
-    const isDirect = spans(write) ? !hasReceipts(write) && olderNode(services) === undefined : !takesValues;
-    if (isDirect) return sendDirect(transactions, write, context);
+    if (!spans(write) && !takesValues) return sendDirect(transactions, write, context);
     const maintenance = createMaintenance();
     predictInsertClaims(maintenance, stepsOf(write));
-    return transact(transactions, write, maintenance, hasReceipts(write), context);
+    return transact(transactions, write, maintenance, context);
   };
 }
 
@@ -74,7 +65,7 @@ function sendDirect(transactions: Coordinator, write: Write, context: Context): 
       }
       const maintenance = createMaintenance();
       if (wanted !== undefined) recordClaimChanges(maintenance, table, steps, wanted);
-      return transact(transactions, write, maintenance, hasReceipts(write, outcome.fault), later);
+      return transact(transactions, write, maintenance, later);
     },
   };
   return send(services, pending, table, spec, context);
@@ -85,37 +76,15 @@ const wasSplit = fault("SPANS_FRAGMENTS", "the fragment was split between the ro
 /** If an earlier attempt may have been applied, resend the batch until a primary confirms that it was not. */
 function needsOtherRoute(write: Write, { lastFault, maybeDone }: Call): Fault | undefined {
   if (lastFault === undefined || isInReceipts(lastFault)) return lastFault;
-  const isNotApplied = lastFault.detail?.certain === true || (!maybeDone && hasReceipts(write));
-  return isNotApplied && spans(write) ? fault(wasSplit.code, wasSplit.message, lastFault.detail) : undefined;
+  const isNotApplied = lastFault.detail?.certain === true || !maybeDone;
+  return isNotApplied && spans(write) ? wasSplit : undefined;
 }
 
-/**
- * Whether the cluster version lets transactions record their row versions, according to this router's view or to a
- * primary's rejection.
- */
-function hasReceipts({ services }: Write, rejection?: Fault): boolean {
-  const clusterVersion = rejection?.detail?.clusterVersion;
-  if (typeof clusterVersion === "number" && supports({ clusterVersion }, "batchReceipts")) return true;
-  return services.locations.views().some((view) => supports(view, "batchReceipts"));
-}
-
-function transact(
-  transactions: Coordinator,
-  write: Write,
-  maintenance: IndexMaintenance,
-  isUpgraded: boolean,
-  context: Context,
-): Effects {
+function transact(transactions: Coordinator, write: Write, maintenance: IndexMaintenance, context: Context): Effects {
   const { services, pending, requestId } = write;
   const { steps, returnDoc } = write.query;
   const once = { requestId, digest: digestOf(requestId, steps), writes: steps.length, ...(returnDoc && { returnDoc }) };
-  if (!isUpgraded && spans(write))
-    return services.barrier.wait(pending, write.table.partition, (later) =>
-      hasReceipts(write) || !spans(write)
-        ? transact(transactions, write, maintenance, hasReceipts(write), later)
-        : services.tracker.reject(pending, needsUpgrade(write)),
-    );
-  const receipts = receiptsFor(isUpgraded ? opOf(write) : { requestId, steps });
+  const receipts = receiptsFor(opOf(write));
   const spec = { purpose: "write", pending, steps: stepsOf(write), maintenance, once, receipts } as const;
   const done = (outcome: TransactionOutcome, later: Context): Effects => {
     if (outcome.kind === "unnecessary") return sendDirect(transactions, write, later);
@@ -134,24 +103,5 @@ function spans({ services, table, query: { steps } }: Write): boolean {
   return (
     steps.length > 1 &&
     new Set(steps.map(({ position }) => services.locations.fragmentAt(table, position)?.id)).size > 1
-  );
-}
-
-const namedKeys = 4;
-
-function needsUpgrade({ services, table, query }: Write): Fault {
-  const fragments = new Map<number, string[]>();
-  for (const { position } of query.steps) {
-    const fragment = services.locations.fragmentAt(table, position);
-    if (fragment === undefined) continue;
-    const keys = fragments.get(fragment.id) ?? [];
-    if (keys.length < namedKeys) keys.push(keyText(table.def, position));
-    fragments.set(fragment.id, keys);
-  }
-  const named = [...fragments].slice(0, namedKeys).map(([id, keys]) => `fragment ${id} holds ${keys.join(", ")}`);
-  return fault(
-    "SPANS_FRAGMENTS",
-    `these keys are in ${fragments.size} fragments (${named.join("; ")}), but a batch can span fragments only from cluster version 3; upgrade all nodes and raise the cluster version, or send one batch for each fragment`,
-    { keys: [...fragments.values()].flat(), fragments: [...fragments.keys()].slice(0, limits.batchOps) },
   );
 }

@@ -16,7 +16,6 @@ import type { Services } from "../services.js";
 import {
   type ClaimStep,
   claimName,
-  claimsNulls,
   createMaintenance,
   type IndexMaintenance,
   type RowClaimChange,
@@ -121,7 +120,7 @@ function hasValue(services: Services, wanted: ClaimStep, owner: Position, row: R
   const index = indexOf(services, wanted);
   // The index was dropped after the attempt had failed on it.
   if (index === undefined) return true;
-  const held = heldKeys(index, row.document, claimsNulls(services), owner);
+  const held = heldKeys(index, row.document, false, owner);
   return withPlainKeys(held).some((key) => sameBytes(key, wanted.key));
 }
 

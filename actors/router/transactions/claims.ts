@@ -5,7 +5,6 @@
 //   steps may change the row again.
 // - Values are released before they are claimed, so that two rows can swap them.
 
-import { supports } from "../../../src/base/config/versions.js";
 import { type Bytes, byteText, emptyBytes, sameBytes } from "../../../src/base/kernel/bytes.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import type { Effects } from "../../../src/base/kernel/effect.js";
@@ -175,11 +174,6 @@ function findDuplicate(steps: readonly ClaimStep[]): StepPlan["duplicate"] {
     owners.set(name, wants.claimChange.position);
   }
   return undefined;
-}
-
-/** Whether unique indexes still allow only one null; see `src/data/legacy/null-claims.ts`. */
-export function claimsNulls({ locations }: Services): boolean {
-  return !locations.views().some((view) => supports(view, "nullsNotUnique"));
 }
 
 export function claimPosition({ hash }: Services, values: Located, value: Bytes): Position | undefined {

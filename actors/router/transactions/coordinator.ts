@@ -14,7 +14,6 @@ import { sameBytes } from "../../../src/base/kernel/bytes.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import { type Effect, type Effects, none } from "../../../src/base/kernel/effect.js";
 import { type Fault, fault } from "../../../src/base/kernel/fault.js";
-import { isNullClaim } from "../../../src/data/legacy/null-claims.js";
 import { requiredClaimChanges } from "../../../src/data/query/claims.js";
 import { newTransactionId } from "../../../src/data/query/phase.js";
 import type { Position } from "../../../src/data/table/table.js";
@@ -27,7 +26,7 @@ import { type Services, send } from "../services.js";
 import type { StartSubrequest } from "../subrequests.js";
 import { beginTransaction, userTable } from "./begin.js";
 import { type ConflictHandlers, resolveClaimConflict, uniqueViolationOf } from "./claim-conflicts.js";
-import { type ClaimStep, claimsNulls, findListClaims, planSteps, recordClaimChanges, type StepPlan } from "./claims.js";
+import { type ClaimStep, findListClaims, planSteps, recordClaimChanges, type StepPlan } from "./claims.js";
 import { type AbortCause, isPermanent } from "./decision.js";
 import { type Part, participantsOf, partsOf, rowName } from "./parts.js";
 import { Pauses } from "./pauses.js";
@@ -54,7 +53,6 @@ import { commitTuning } from "./tuning.js";
 export { transactionsTimer } from "./pauses.js";
 
 const fragmentsUnknown = fault("UNAVAILABLE", "the fragments of some rows are not known yet");
-const nodeLags = fault("UNAVAILABLE", "a node has not learned of the raised cluster version yet");
 const homeDropped = fault("UNKNOWN_TABLE", "a table was dropped during the transaction");
 const overtaken: AbortCause = { kind: "busy", why: fault("UNAVAILABLE", "the commit took too long and was aborted") };
 const repeated: Commit = { kind: "committed", isRepeat: true, documents: new Map() };
@@ -325,10 +323,7 @@ export class Transactions {
   /** A step that maintains a unique index failed: the values are not as the attempt assumed. */
   private onClaimConflict(request: Request, plan: StepPlan, context: Context): Effects {
     const handlers: ConflictHandlers = {
-      taken: (wanted, owner, later) =>
-        isNullClaim(wanted.values.def, wanted.place)
-          ? this.nullTaken(request, wanted, owner)
-          : this.taken(request, wanted, owner, later),
+      taken: (wanted, owner, later) => this.taken(request, wanted, owner, later),
       retry: (later) => this.again(request, later),
       release: ({ steps, maintenance, resume }, later) => {
         const once = { requestId: this.services.requestId(later), digest: "", writes: 0 };
@@ -339,15 +334,6 @@ export class Transactions {
       },
     };
     return resolveClaimConflict(this.services, request, plan, handlers, context);
-  }
-
-  /** A duplicate null is a violation only until the cluster version is raised. A backfill checks the rows again. */
-  private nullTaken(request: Request, wanted: ClaimStep, owner: Position): Effects {
-    return this.services.barrier.wait(request.pending, wanted.table.partition, (later) =>
-      claimsNulls(this.services) || request.purpose === "backfill"
-        ? this.taken(request, wanted, owner, later)
-        : this.pause(request, nodeLags, later),
-    );
   }
 
   private taken(request: Request, wanted: ClaimStep, owner: Position, context: Context): Effects {

@@ -4,14 +4,12 @@
 // The drop also deletes the table's log, so it first gives running continuous backups time to read it.
 
 import type { AdminRequest } from "../../../src/api/protocol/admin-codec.js";
-import { supports } from "../../../src/base/config/versions.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import { type Effects, none } from "../../../src/base/kernel/effect.js";
 import { type Fault, fault } from "../../../src/base/kernel/fault.js";
 import type { FragmentId } from "../../../src/base/names/subjects.js";
 import { isCatchingUp } from "../../../src/control/ledger/backup-reports.js";
 import { type DropFence, leadershipOf, livePrimaries } from "../../../src/control/ledger/drop-fence.js";
-import { unsupportedByNodes } from "../../../src/control/ledger/node-versions.js";
 import type { ClusterView } from "../../../src/control/ledger/view.js";
 import type { NodeReply, NodeSurvey } from "../node-survey.js";
 import type { PendingRequest } from "../request-tracker.js";
@@ -55,8 +53,6 @@ export function createDrains(services: Services, survey: NodeSurvey): Drains {
 
   function ask(drain: Drain): Effects {
     const { pending, token, table } = drain;
-    const unsafe = unsupportedByNodes(locations.views(), "dropFence", "dropping a table safely (without --force)");
-    if (unsafe !== undefined) return services.tracker.reject(pending, unsafe);
     const view = locations.views().find(({ partition }) => partition === locations.partitionOf(table.name));
     const fenceFrom = view && fenceBuilder(view, table.id);
     pending.obstacle = undecided(table.name);
@@ -97,9 +93,8 @@ export function createDrains(services: Services, survey: NodeSurvey): Drains {
  * Builds the drop request for the leader. Without `fence`, the evidence that transactions are paused, the drop is
  * forced.
  */
-export function dropRequest(views: readonly ClusterView[], name: string, fence: DropFence | undefined): AdminRequest {
-  if (fence === undefined) return { kind: "dropTable", name, force: true };
-  return { kind: supports(views[0], "dropFence") ? "dropTable" : "dropDrainedTable", name, fence };
+export function dropRequest(name: string, fence: DropFence | undefined): AdminRequest {
+  return { kind: "dropTable", name, ...(fence === undefined ? { force: true } : { fence }) };
 }
 
 /**

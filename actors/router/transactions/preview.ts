@@ -105,8 +105,8 @@ function show(preview: Preview, key: unknown, scan: unknown, context: Context): 
 
 function previewPage(preview: Preview, scan: unknown, context: Context): Effects {
   const { transactions, pending, table, steps } = preview;
-  const { tracker, hash, locations } = transactions.services;
-  const query = decodeScanBody(scan, { table: table.def, hash, cluster: locations.views()[0] });
+  const { tracker, hash } = transactions.services;
+  const query = decodeScanBody(scan, { table: table.def, hash });
   if (!query.ok) return tracker.reject(pending, query.fault);
   const inRange = steps.filter(({ position }) => contains(query.value, position));
   const positions = [...new Map(inRange.map(({ position }) => [byteText(position), position])).values()];

@@ -2,7 +2,6 @@
 
 import type { Context } from "../../../src/base/kernel/context.js";
 import { type Effect, type Effects, none } from "../../../src/base/kernel/effect.js";
-import { isObsoleteNullClaim } from "../../../src/data/legacy/null-claims.js";
 import { ownersIn } from "../../../src/data/query/claims.js";
 import type { OpResult } from "../../../src/data/query/exec.js";
 import type { Document } from "../../../src/data/query/query.js";
@@ -88,7 +87,6 @@ export function readStored(
   { onDropped, isMaintenance }: ReadRowOptions = {},
 ): Effects {
   const done = (outcome: Outcome, later: Context): Effects => {
-    if ("fault" in outcome && isObsoleteNullClaim(outcome.fault)) return then(undefined, later);
     if ("fault" in outcome)
       return outcome.fault.code === "UNKNOWN_TABLE" && onDropped !== undefined
         ? onDropped(later)

@@ -14,7 +14,6 @@ import { type Fields, once, readFields } from "../../../src/data/query/request.j
 import { type FilteredRange, maxHoldMs, maxReservedRanges } from "../../../src/data/query/reservation-phase.js";
 import type { Located } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
-import { whenUpgraded } from "./begin.js";
 import type { Transactions } from "./coordinator.js";
 import { ReservedRanges } from "./reserved-ranges.js";
 import { ownScan } from "./scan-page.js";
@@ -47,14 +46,11 @@ export function startReserve(
   const { reservation = newTransactionId(context.wallMs, (bytes) => context.random.hex(bytes)) } = request.value;
   tracker.setDeadline(pending, deadlineMs, context);
   const wanted = ranges.value.map((range) => ({ table, range, isExclusive }));
-  const run = (now: Context): Effects => {
-    const reserved = new ReservedRanges(services, pending, reservation, wanted);
-    const reply = (): Effects => tracker.reply(pending, { reservation });
-    if (holdMs === 0) return [...reserved.release(now), ...reply()];
-    pending.waitingFor = "older transactions have reserved the same rows";
-    return reserved.reserve(holdMs, (why) => (why === undefined ? reply() : tracker.reject(pending, why)), now);
-  };
-  return whenUpgraded(services, { pending, table, what: "reserve" }, run, context);
+  const reserved = new ReservedRanges(services, pending, reservation, wanted);
+  const reply = (): Effects => tracker.reply(pending, { reservation });
+  if (holdMs === 0) return [...reserved.release(context), ...reply()];
+  pending.waitingFor = "older transactions have reserved the same rows";
+  return reserved.reserve(holdMs, (why) => (why === undefined ? reply() : tracker.reject(pending, why)), context);
 }
 
 function rangesOf(

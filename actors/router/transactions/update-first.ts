@@ -28,7 +28,6 @@ import type { Located } from "../locations.js";
 import { memoryLimitReached, type PendingRequest } from "../request-tracker.js";
 import { rowOf } from "../rows.js";
 import { type OperationSpec, send } from "../services.js";
-import { whenUpgraded } from "./begin.js";
 import { createMaintenance } from "./claims.js";
 import type { Transactions } from "./coordinator.js";
 import { bytesOf } from "./parts.js";
@@ -59,7 +58,7 @@ export function startUpdateFirst(
     return tracker.reject(pending, memoryLimitReached);
   const id = newTransactionId(context.wallMs, (bytes) => context.random.hex(bytes));
   const search = new Search(transactions, pending, table, request.value, id);
-  return whenUpgraded(services, { pending, table, what: "updateFirst" }, (now) => search.begin(now), context);
+  return search.begin(context);
 }
 
 class Search {

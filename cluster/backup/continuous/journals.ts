@@ -3,7 +3,7 @@
 // range updates also contributes its writes, if its owner is backed up.
 // A source is an uninterrupted reading of one table's journal. If records are lost, the table gets a new source.
 
-import { featureVersions } from "../../../src/base/config/versions.js";
+import { featureVersions, minClusterVersion } from "../../../src/base/config/versions.js";
 import { decodeJournalPage, type JournalPage } from "../../../src/data/fragment/journal.js";
 import { withRetries } from "../../bulk/retry.js";
 import { type Client, FaultError } from "../../client/index.js";
@@ -51,8 +51,6 @@ export class Journals {
   /** The most records that one fragment contributed to the last pass. */
   private busiest = 0;
   private pauseMs = maxPauseMs / 4;
-  /** Whether the cluster can check record hashes in cursors. */
-  private hasHashes = false;
   /** Whether backups of this cluster hold the progress of range updates. */
   hasUpdates = false;
   /** Set from the detection of a rollback until a checkpoint has stored the resulting gap. */
@@ -188,7 +186,7 @@ export class Journals {
       id,
       detail: this.isBackedUp(source) || this.readsUpdates(source) ? "rows" : "locks",
       from,
-      ...(this.hasHashes && { hashes: true }),
+      hashes: true,
       deadlineMs,
     });
   }
@@ -271,7 +269,6 @@ export class Journals {
     const cluster = await this.client.admin.journalTables();
     const { tables, clusterCreatedMs, clusterVersion = 0 } = cluster;
     if (clusterCreatedMs !== this.catalog.clusterCreatedMs) throw otherCluster();
-    this.hasHashes = clusterVersion >= featureVersions.cursorHistories;
     this.hasUpdates = clusterVersion >= featureVersions.restoredUpdates;
     const listed = new Map(tables.map((table) => [`${table.name} ${table.id}`, table]));
     for (const source of this.sources.values()) {
@@ -356,12 +353,13 @@ export function otherCluster(): FaultError {
 
 export async function identifyCluster({ admin }: Client): Promise<JournalTables> {
   try {
-    return await withRetries(() => admin.journalTables());
+    const cluster = await withRetries(() => admin.journalTables());
+    if ((cluster.clusterVersion ?? 0) >= minClusterVersion) return cluster;
   } catch (error) {
     if (!(error instanceof FaultError) || error.code !== "UNKNOWN_OPERATION") throw error;
-    throw new FaultError({
-      code: "NOT_POSSIBLE",
-      message: "this backup needs hosts of Foreshard 0.3 or newer: upgrade them, or use the command of their release",
-    });
   }
+  throw new FaultError({
+    code: "NOT_POSSIBLE",
+    message: `this backup needs cluster version ${minClusterVersion} or higher: upgrade the hosts, or use the command of their release`,
+  });
 }

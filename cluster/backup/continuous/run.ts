@@ -1,14 +1,12 @@
 // Runs a continuous backup until it is stopped. Errors of the cluster are retried for as long as it takes. An error of
 // the folder ends the run, and leaves the last checkpoint intact.
 
-import { featureVersions } from "../../../src/base/config/versions.js";
 import { backupStopped } from "../../../src/control/ledger/backup-reports.js";
 import { pause } from "../../bulk/retry.js";
 import { type Client, FaultError } from "../../client/index.js";
-import type { JournalTables } from "../../client/journal.js";
 import { loadHash } from "../../platform/hash.js";
 import { ClusterCopy } from "../cluster/copy.js";
-import { isOtherWriter, refusal } from "../faults.js";
+import { isOtherWriter } from "../faults.js";
 import { createRateLimiter } from "../rate-limit.js";
 import { isInBucket } from "../storage/location.js";
 import { type Catalog, newFileName, readSettings } from "./catalog.js";
@@ -42,8 +40,6 @@ const quietMs = 5000;
 export async function runContinuousBackup(client: Client, options: ContinuousOptions): Promise<Coverage> {
   try {
     const cluster = await identifyCluster(client);
-    if (!supportsContinuous(cluster))
-      throw refusal("a continuous backup needs cluster version 3: upgrade all hosts, and see foreshard upgrade status");
     const unlock = await lockBackup(options.folder);
     try {
       const writer = new CatalogWriter(options.folder);
@@ -56,10 +52,6 @@ export async function runContinuousBackup(client: Client, options: ContinuousOpt
   } catch (error) {
     throw explainWriteError(error, options.folder);
   }
-}
-
-export function supportsContinuous({ clusterVersion }: JournalTables): boolean {
-  return clusterVersion === undefined || clusterVersion >= featureVersions.backupReports;
 }
 
 async function record(

@@ -39,15 +39,11 @@ export function tenantIssuer(
   };
 }
 
-function loginOf(
-  credential: TenantCredential,
-  { tenantKeys, isUpgraded }: Logins,
-  servers: readonly string[],
-): TenantLogin {
+function loginOf(credential: TenantCredential, { tenantKeys }: Logins, servers: readonly string[]): TenantLogin {
   const user = tenantUserOf(credential);
   return {
     user,
-    pass: isUpgraded ? tenantKeys.signedPassword(user) : tenantKeys.hashedPassword(user),
+    pass: tenantKeys.signedPassword(user),
     id: credential.id,
     tenant: credential.tenant,
     expiresAt: new Date(credential.expiresAtMs),

@@ -63,7 +63,7 @@ export const leaderRequests = [
     fence: dropFence.optional(),
     force: z.boolean().optional(),
   }),
-  /** Used below cluster version 3, so that a leader of release 0.2 rejects the drop instead of ignoring the fence. */
+  /** Sent by older routers below cluster version 3, so that a leader of release 0.2 rejects the drop instead of ignoring the fence. */
   z.object({ kind: z.literal("dropDrainedTable"), name: z.string(), fence: dropFence }),
   z.object({ kind: z.literal("drainNode"), node: z.string(), draining: z.boolean(), by: word.optional() }),
   z.object({

@@ -30,7 +30,6 @@ export const backupOperations = {
       ),
     answer: "{done}",
     leaders: "first",
-    requires: "backupReports",
     asks({ name, remove, coveredUntilMs = 0, oldestMs = 0, gaps = [], problem }) {
       if (remove === true) return { kind: "removeBackup", name };
       const progress = { name, coveredUntilMs, oldestMs, gaps: boundedGaps(gaps) };
@@ -45,7 +44,6 @@ export const backupOperations = {
     body: z.strictObject({}),
     answer: "{backups: [{name, coveredUntilMs, oldestMs, gaps, problem?, reportedAtMs, reportAgeMs, lagMs}]}",
     leaders: "first",
-    requires: "backupReports",
     asks: () => ({ kind: "listBackups" }),
     toReply: (_body, [answer]) => ({ backups: answer?.backups ?? [] }),
   }),

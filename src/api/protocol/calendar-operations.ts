@@ -33,7 +33,6 @@ export const calendarOperations = {
     answer: "{done}",
     audited: [],
     leaders: "first",
-    requires: "calendar",
     asks: () => ({ kind: "setCalendar" }),
   }),
 } as const;

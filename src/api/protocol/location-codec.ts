@@ -2,14 +2,13 @@
 // Data not needed to find a replica (logs, incidents, terms) is omitted.
 
 import { limits } from "../../base/config/limits.js";
-import { baseClusterVersion, featureVersions } from "../../base/config/versions.js";
+import { baseClusterVersion } from "../../base/config/versions.js";
 import { type Bytes, emptyBytes } from "../../base/kernel/bytes.js";
 import { fail, ok, type Result } from "../../base/kernel/fault.js";
 import { pack } from "../../base/kernel/msgpack.js";
 import { isName } from "../../base/names/subjects.js";
 import { emptyView } from "../../control/ledger/fold.js";
 import { pointOf } from "../../control/ledger/history.js";
-import { nodeSupports } from "../../control/ledger/node-versions.js";
 import type { AbsorbedFragment, Base } from "../../control/ledger/reshape.js";
 import type { ClusterView, FragmentView, NodeView, ReplicaView } from "../../control/ledger/view.js";
 import { isClaimedByPartition } from "../../data/query/claim-keys.js";
@@ -26,7 +25,7 @@ export interface LocationPage {
   readonly partition: number;
   readonly partitions: number;
   readonly seq: number;
-  /** Absent until the cluster version is first raised. */
+  /** Absent from an older router at cluster version 2. */
   readonly clusterVersion?: number;
   /** With `seq`, these identify the view (`ledger/history.ts`). Routers before release 0.4 send neither. */
   readonly createdMs?: number;
@@ -60,7 +59,8 @@ export function encodeLocations(view: ClusterView, skip: number): unknown {
       node.weight,
       node.state === "up",
       node.draining,
-      nodeSupports(node, "transactions"),
+      // Libraries of 0.2 read this as support for transactions.
+      true,
       ...(node.protocolVersion === undefined ? [] : [node.protocolVersion]),
     ]),
     tables.map(tableOut),
@@ -74,7 +74,8 @@ export function encodeLocations(view: ClusterView, skip: number): unknown {
       changedLsn,
       ...(base === undefined ? [] : [[base.parent, base.lsn]]),
     ]),
-    ...(view.clusterVersion > baseClusterVersion ? [view.clusterVersion, identityOut(view, tables)] : []),
+    view.clusterVersion,
+    identityOut(view, tables),
   ];
 }
 
@@ -253,7 +254,7 @@ function listOf<T>(value: unknown, decode: (item: readonly unknown[]) => T | und
   return list;
 }
 
-function nodeFrom([id, zone, weight, up, draining, hasTransactions, version]: readonly unknown[]):
+function nodeFrom([id, zone, weight, up, draining, _hasTransactions, version]: readonly unknown[]):
   | NodeView
   | undefined {
   if (!isName(id) || typeof zone !== "string" || typeof weight !== "number") return undefined;
@@ -264,7 +265,7 @@ function nodeFrom([id, zone, weight, up, draining, hasTransactions, version]: re
     storeId: "",
     bootCount: 0,
     incarnation: "",
-    ...(hasTransactions === true && { protocolVersion: isCount(version) ? version : featureVersions.transactions }),
+    ...(isCount(version) && { protocolVersion: version }),
     state: up === true ? "up" : "down",
     draining: draining === true,
     drainedBy: "",

@@ -37,9 +37,7 @@ export interface Operation extends Declared {
 export interface LeadersPart<S extends z.ZodRawShape> {
   /** The recipients: the leader responsible for the body's `table` or `move`, the first partition's, or all. */
   readonly leaders: "table" | "move" | "first" | "all";
-  /** A feature that the leaders' protocol version must include. */
-  readonly requires?: Feature;
-  /** The same, for fields that an older leader would ignore. It applies if the field is given and not false. */
+  /** The features that a leader needs for fields that it would otherwise ignore. Each applies if the field is given and not false. */
   readonly fieldsRequire?: { readonly [Field in keyof S]?: Feature };
   /** The reply waits until every node that is up has applied the change. */
   readonly awaitsNodes?: boolean;

@@ -158,7 +158,7 @@ export const operations = {
     answer: "{index}",
     audited: ["table", "name", "fields", "unique", "caseInsensitive", "splittable"],
     leaders: "table",
-    fieldsRequire: { caseInsensitive: "caseInsensitiveIndexes", splittable: "splittableIndexes" },
+    fieldsRequire: { splittable: "splittableIndexes" },
     asks: ({ table, name, fields, unique, caseInsensitive, splittable }) => ({
       kind: "createIndex",
       ...{ table, name, fields: typeof fields === "string" ? [fields] : fields },
@@ -191,7 +191,6 @@ export const operations = {
     answer: "{indexes, why, suggestedIndex?}",
     isCommon: true,
     leaders: "table",
-    fieldsRequire: { orderBy: "orderedQueries" },
     asks: ({ table, filter, orderBy }) => ({ kind: "explainRead", table, filter, orderBy }),
     toReply: (_body, [answer]) => answer?.explained ?? {},
   }),
@@ -228,7 +227,6 @@ export const operations = {
     answer: "{done}",
     audited: ["node"],
     leaders: "first",
-    requires: "absentNodes",
   }),
   split: at("router", {
     description: "split a fragment at its load midpoint or at a key, without copying rows",
@@ -437,7 +435,6 @@ export const operations = {
     body: nothing,
     answer: "{version, latest, held, waitingFor, processes: [{name, version}]}",
     leaders: "all",
-    requires: "versionOperations",
     asks: () => ({ kind: "clusterVersion" }),
     toReply: (_body, answers) => {
       const statuses = answers.flatMap(({ version }) => version ?? []).sort((a, b) => a.version - b.version);
@@ -451,7 +448,6 @@ export const operations = {
     answer: "{done}",
     audited: [],
     leaders: "first",
-    requires: "versionOperations",
     asks: () => ({ kind: "holdVersion" }),
   }),
   releaseVersion: atLeaders({
@@ -461,7 +457,6 @@ export const operations = {
     answer: "{done}",
     audited: ["force"],
     leaders: "first",
-    requires: "versionOperations",
   }),
   ...recoveryOperations,
   forecast: at("forecaster", {

@@ -37,6 +37,5 @@ export const planningOperations = {
     answer: "{done}",
     audited: [],
     leaders: "first",
-    requires: "loadHistoryImport",
   }),
 } as const;

@@ -9,7 +9,6 @@ export const recoveryOperations = {
     body: z.strictObject({}),
     answer: "{partitions: [{partition, state, cause, source, tables, nodes, risks, remedy}]}",
     leaders: "all",
-    requires: "histories",
     toReply: (_body, answers) => ({
       partitions: answers.flatMap(({ recovery }) => recovery ?? []).sort((a, b) => a.partition - b.partition),
     }),
@@ -20,6 +19,5 @@ export const recoveryOperations = {
     answer: "{done}",
     audited: ["from"],
     leaders: "all",
-    requires: "histories",
   }),
 } as const;

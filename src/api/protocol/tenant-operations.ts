@@ -44,7 +44,6 @@ export const tenantOperations = {
     answer: "{done}",
     audited: ["tenant", "id"],
     leaders: "first",
-    requires: "tenantCredentials",
     awaitsNodes: true,
     asks: ({ tenant, id }) => ({ kind: "revokeCredentials", key: revocationKey(tenant, id), isById: id !== undefined }),
   }),
@@ -59,7 +58,6 @@ export const tenantOperations = {
     answer: "{done}",
     audited: [],
     leaders: "first",
-    requires: "storedLogins",
     awaitsNodes: true,
   }),
 } as const;

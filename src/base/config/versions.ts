@@ -27,24 +27,10 @@ export function tooOldMessage(process: string, version: number, clusterVersion: 
 }
 
 export const featureVersions = {
-  /** Transactions and unique indexes across fragments. */
-  transactions: 2,
   /** Log messages that hold records of several fragments. */
   sharedMessages: 2,
-  /** Ledger events and snapshot fields for indexes, TTL, quotas and the target node count. */
-  settingsEvents: 3,
-  /** The operations that show, hold and release the cluster version. */
-  versionOperations: 3,
-  /** Tables with a tenant key. */
-  tenantKeys: 3,
-  /** The calendar of special days. */
-  calendar: 3,
-  /** Nodes reject new transactions on a table that is being dropped. */
-  dropFence: 3,
   /** Tagged sections in log records, and tagged lock entries. */
   recordSections: 3,
-  /** Participants remember the results of a batch that spans fragments. */
-  batchReceipts: 3,
   /** Unique indexes ignore null values. */
   nullsNotUnique: 3,
   /** One shared subject per replica set, and subscriptions to selected subjects. */
@@ -55,66 +41,20 @@ export const featureVersions = {
   parkedRows: 3,
   /** The first comparison of a move involves only its source and destination. */
   pairedDigests: 3,
-  /** The operation that releases a node which has not joined. */
-  absentNodes: 3,
-  /** Scans in the order of a field, and grouping by key, tenant or time bucket. */
-  orderedQueries: 3,
-  /** Indexes that ignore case. */
-  caseInsensitiveIndexes: 3,
-  /** Transactions that scan and write, and priority for those that were retried. */
-  fullTransactions: 3,
-  /** Changes to a table's default TTL, replica count and tenant key. */
-  alterTable: 3,
-  /** Credentials that are limited to one tenant's rows. */
-  tenantCredentials: 3,
   /** Continuous backups report their progress to the cluster. */
   backupReports: 3,
   /** Heartbeats that only renew the lease. */
   renewals: 3,
-  /** The setting `scaling.targetShare`. Release 0.2 would discard a stored policy that has it. */
-  targetShare: 3,
-  /** The ledger and its tables identify their history, and nodes keep what is needed to rebuild the ledger. */
-  histories: 4,
-  /** Cursors and client views identify the history that they belong to. */
-  cursorHistories: 4,
-  /** Streams of older releases republish their records, so that writers can verify them. */
-  checksums: 4,
   /** Entries of the request window are bounded, and cached results are evicted before request ids. */
   boundedRequestWindow: 4,
   /** Case-insensitive indexes and claims use Unicode's canonical caseless matching. */
   unicodeFolding: 4,
-  /** Incidents for work that makes no progress. */
-  stallIncidents: 4,
-  /** Cursors are bound to a query regardless of the order of its members. */
-  canonicalCursors: 4,
-  /** The ledger stores the length of node leases. */
-  leaseLength: 4,
   /** Stores compress rows. */
   compression: 4,
-  /** Aggregates and ordered scans continue over several requests. */
-  resumableReads: 4,
   /** Stores maintain digests of key ranges as rows change. */
   rangeDigests: 4,
   /** Replicas record which rows change, so that a parked copy catches up without reading the others. */
   changeTracking: 4,
-  /** A replica loads a fragment's hot rows before it becomes primary. */
-  cacheWarming: 4,
-  /** Splits by size, and ahead of a key that grows with time. */
-  plannedSplits: 4,
-  /** Forecasters are told when the load history has been restored. */
-  loadHistoryImport: 4,
-  /** The scaler's overload budget. */
-  overloadBudget: 4,
-  /** The ledger records the sizes of tables. */
-  sizeHistory: 4,
-  /** Users are stored only in the cluster, tenant passwords are signatures, and logins can be exported. */
-  storedLogins: 4,
-  /** Conditions, changes, groups and index entries for the elements of lists; `icontains`; ordering by several fields. */
-  documentQueries: 4,
-  /** Tables with a JSON Schema. */
-  tableSchemas: 4,
-  /** The hidden tables that hold the progress of range updates. */
-  rangeUpdates: 4,
   /** Hash tables that may be split inside a partition. */
   partitionSplits: 5,
   /** One-off announced events, and factors for one group. */

@@ -3,7 +3,7 @@
 import { limits } from "../../base/config/limits.js";
 import { type Fault, fault } from "../../base/kernel/fault.js";
 import type { PositionRange } from "../../data/table/table.js";
-import { featureOfSchema } from "../../data/validation/table-schema.js";
+import { isExtendedSchema } from "../../data/validation/table-schema.js";
 import { unsupportedByCluster } from "./node-versions.js";
 import type { ClusterView } from "./view.js";
 
@@ -33,12 +33,9 @@ export function schemaFault(view: ClusterView, name: string, schema: string | nu
   const utf8 = new TextEncoder();
   const bytes = [{ schema }, ...others].reduce((sum, table) => sum + utf8.encode(table.schema ?? "").length, 0);
   const limit = limits.partitionSchemaBytes;
-  const feature = featureOfSchema(schema);
-  const what =
-    feature === "tableSchemas"
-      ? "a schema"
-      : "a schema with lookahead, a discriminator, further formats or a nested $id";
-  if (bytes <= limit) return unsupportedByCluster(view, feature, what)?.fault;
+  const what = "a schema with lookahead, a discriminator, further formats or a nested $id";
+  if (bytes <= limit)
+    return isExtendedSchema(schema) ? unsupportedByCluster(view, "generatedSchemas", what)?.fault : undefined;
   const note = `the schemas of a control partition are limited to ${limit} bytes together; remove or shorten one first`;
   return fault("NOT_POSSIBLE", note, { limit });
 }

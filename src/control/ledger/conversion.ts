@@ -1,51 +1,14 @@
-// Connects the ledger to the formats of release 0.2 (`legacy/ledger-texts.ts`).
+// Reads the ledger formats of release 0.2 (`legacy/ledger-texts.ts`).
 // The view has the same fields at every cluster version; only their stored form differs. Raising the version is
 // therefore one event, and a crash cannot leave a ledger partly converted.
 
-import { supports } from "../../base/config/versions.js";
-import { quotaEvents, readQuota, readSettings, settingsEvents, slotOf } from "../../data/legacy/ledger-texts.js";
-import type { ScalingOrder } from "../../prediction/scaling/order.js";
-import type { LedgerEvent } from "./event.js";
-import { indexesAfter, setIndexes } from "./settings.js";
+import { baseClusterVersion } from "../../base/config/versions.js";
+import { readQuota, readSettings, slotOf } from "../../data/legacy/ledger-texts.js";
+import { setIndexes } from "./settings.js";
 import type { ClusterView } from "./view.js";
 
 /** Above any id that discarded settings can have used, so that leftover index entries are never read. */
 const nextIndexAfterDiscard = 2 ** 24;
-
-/** The events that store `event` at the view's cluster version. */
-export function storedForm(view: ClusterView, event: LedgerEvent): readonly LedgerEvent[] {
-  if (supports(view, "settingsEvents")) return [event];
-  const texts = view.legacyTexts;
-  switch (event.kind) {
-    case "tableCreated": {
-      const { id, ttlMs, valuesOf } = event.table;
-      if (ttlMs === undefined && valuesOf === undefined) return [event];
-      return [event, ...settingsEvents(texts, id, { ttlMs, nextIndex: 1, valuesOf })];
-    }
-    case "tableDropped":
-      return [event, ...settingsEvents(texts, event.table, undefined)];
-    case "indexCreated":
-    case "indexValidated":
-    case "indexDropped": {
-      const ttlMs = view.tables.get(event.table)?.ttlMs;
-      return settingsEvents(texts, event.table, { ttlMs, ...indexesAfter(view, event) });
-    }
-    case "quotaSet":
-      return quotaEvents(texts, event.quota.group, event.quota);
-    case "quotaRemoved":
-      return quotaEvents(texts, event.group, undefined);
-    case "nodeTargetChanged":
-      return view.policy === undefined ? [] : [{ kind: "policyChanged", ...view.policy, order: event.target }];
-    default:
-      return [event];
-  }
-}
-
-/** The target node count that a record sets, in either form. */
-export function nodeTargetIn(events: readonly LedgerEvent[]): ScalingOrder | undefined {
-  const last = events.findLast((event) => event.kind === "nodeTargetChanged" || event.kind === "policyChanged");
-  return last?.kind === "nodeTargetChanged" ? last.target : last?.order;
-}
 
 /**
  * Applies a `logStreamSeen` entry of a record or snapshot. It describes a real stream, or carries one piece of the JSON
@@ -54,7 +17,7 @@ export function nodeTargetIn(events: readonly LedgerEvent[]): ScalingOrder | und
 export function applyStreamEntry(view: ClusterView, number: number, text: string): void {
   const found = slotOf(number);
   if (found === undefined) return void view.logStreams.set(number, text);
-  if (supports(view, "settingsEvents")) return;
+  if (view.clusterVersion > baseClusterVersion) return;
   const { kind, slot } = found;
   const replaced = kind === "quota" ? readQuota(view.legacyTexts, slot) : undefined;
   if (typeof replaced === "object") view.quotas.delete(replaced.group);

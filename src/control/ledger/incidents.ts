@@ -4,7 +4,6 @@
 
 import * as z from "zod";
 import { limits } from "../../base/config/limits.js";
-import { supports, type Versioned } from "../../base/config/versions.js";
 import type { Immutable } from "../../base/kernel/immutable.js";
 import { isName } from "../../base/names/subjects.js";
 
@@ -53,13 +52,16 @@ export function isOpen(incident: Pick<Incident, "task" | "endedMs"> & { readonly
 }
 
 /** Adds an incident, or replaces the open one that it updates or ends. Open incidents are evicted last. */
-export function addIncident(view: Versioned & { readonly incidents: Incident[] }, incident: Incident): void {
+export function addIncident(
+  view: { readonly clusterVersion: number; readonly incidents: Incident[] },
+  incident: Incident,
+): void {
   const { incidents } = view;
   const updated = incidents.findIndex((known) => isOpen(known) && updates(incident, known));
   incidents[updated < 0 ? incidents.length : updated] = incident;
   while (incidents.length > incidentsKept) {
-    // Release 0.3 always evicts the oldest, and all processes must have the same view (I9).
-    const past = supports(view, "stallIncidents") ? incidents.slice(0, -1).findIndex((known) => !isOpen(known)) : 0;
+    // Below cluster version 4 the oldest was evicted, and all processes must have the same view (I9).
+    const past = view.clusterVersion >= 4 ? incidents.slice(0, -1).findIndex((known) => !isOpen(known)) : 0;
     incidents.splice(Math.max(0, past), 1);
   }
 }

@@ -1,6 +1,5 @@
 // Checks an event before the leader appends it. Readers cannot check it, because a stored record would stop them all.
 
-import { supports } from "../../base/config/versions.js";
 import { sameBytes } from "../../base/kernel/bytes.js";
 import { invariant } from "../../base/kernel/invariant.js";
 import { partitionOfFragment } from "../../base/names/subjects.js";
@@ -15,7 +14,6 @@ export function checkEvent(view: ClusterView, event: LedgerEvent): void {
     invariant(areAdjacent(event.fragments), "a table's fragments have no gaps or overlaps");
   }
   if (event.kind === "splitStarted") checkNewFragment(view, event.child);
-  if (event.kind === "leaseChanged") invariant(supports(view, "leaseLength"), "every leader knows the lease length");
   if (event.kind === "nodeUp") {
     const known = view.nodes.get(event.node);
     invariant(known?.state === "down" || known?.incarnation === event.incarnation, "a node has one process at a time");

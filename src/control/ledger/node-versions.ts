@@ -1,7 +1,7 @@
 // Protocol versions of the nodes in a cluster view. During an upgrade they can be above the cluster version, and the
 // base cluster version also admits nodes of release 0.1.
 
-import { type Feature, featureVersions, notRaisedMessage, releaseOf, supports } from "../../base/config/versions.js";
+import { type Feature, featureVersions, notRaisedMessage, supports } from "../../base/config/versions.js";
 import { type Fault, fail, fault } from "../../base/kernel/fault.js";
 import { versionOfIncarnation } from "../../data/legacy/processes.js";
 import type { ClusterView, NodeView } from "./view.js";
@@ -30,15 +30,4 @@ export function unsupportedByCluster(
   if (supports(view, feature)) return undefined;
   const remedy = "finish the upgrade first (see: foreshard upgrade status)";
   return fail("NOT_POSSIBLE", `${what} needs cluster version ${featureVersions[feature]}; ${remedy}`);
-}
-
-/** The rejection of `what` if a running node lacks the feature. */
-export function unsupportedByNodes(views: readonly ClusterView[], feature: Feature, what: string): Fault | undefined {
-  for (const { nodes } of views)
-    for (const node of nodes.values())
-      if (node.state === "up" && !nodeSupports(node, feature)) {
-        const cause = `node ${node.id} runs an earlier version (${releaseOf(versionOf(node))})`;
-        return fault("NOT_POSSIBLE", `${cause}, which does not support ${what}; upgrade all nodes first`);
-      }
-  return undefined;
 }

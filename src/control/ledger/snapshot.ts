@@ -5,7 +5,7 @@ import * as z from "zod";
 import { limits } from "../../base/config/limits.js";
 import { storedPolicySchema } from "../../base/config/policy.js";
 import { type ChosenChange, chosenSchema } from "../../base/config/policy-change.js";
-import { baseClusterVersion, supports } from "../../base/config/versions.js";
+import { baseClusterVersion } from "../../base/config/versions.js";
 import { type Bytes, joinBytes } from "../../base/kernel/bytes.js";
 import { unpackerOf } from "../../base/kernel/decoder.js";
 import { ok, type Result } from "../../base/kernel/fault.js";
@@ -192,7 +192,7 @@ export function encodeSnapshot(view: ClusterView): Bytes {
     fragments: sorted(view.fragments).map(([, fragment]) => fragmentWire(fragment)),
     order: sorted(view.order),
     logStreams: [...sorted(view.logStreams), ...sorted(view.legacyTexts)],
-    ...(supports(view, "settingsEvents") && settingsWire(view)),
+    ...(view.clusterVersion > baseClusterVersion && settingsWire(view)),
     profiles: sorted(view.profiles).map(([, profile]) => profileWire(profile)),
     incidents: view.incidents.map(incidentWire),
     policy: view.policy === undefined ? null : policyWire(view.policy),

@@ -118,7 +118,7 @@ export interface ClusterView {
   readonly quotas: Map<string, Quota>;
   /** Table settings and quotas in the form of release 0.2. Empty from cluster version 3 on. */
   readonly legacyTexts: Map<number, string>;
-  /** The tables and quota slots whose `legacyTexts` cannot be decoded. Nodes keep those tables closed. */
+  /** The tables and quota slots whose `legacyTexts` cannot be decoded. They block the raise of the version. */
   readonly unreadable: { readonly table: Set<number>; readonly quota: Set<number> };
   readonly fragments: Map<FragmentId, FragmentView>;
   /** Fragment ids of a table in the order of their ranges. */

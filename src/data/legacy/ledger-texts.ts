@@ -1,5 +1,5 @@
 // Table settings and quotas as release 0.2 stores them: JSON, in pieces, as the creation times of log streams that do
-// not exist. This form is written until the cluster version is raised to 3, and is read wherever a ledger contains it.
+// not exist. A ledger at cluster version 2 contains this form.
 
 import * as z from "zod";
 import { limits } from "../../base/config/limits.js";
@@ -10,12 +10,6 @@ import type { TableDef } from "../table/table.js";
 export type LegacyTexts = ReadonlyMap<number, string>;
 export type LegacySettings = Pick<TableDef, "ttlMs" | "indexes" | "valuesOf"> & { readonly nextIndex: number };
 
-interface PieceEvent {
-  readonly kind: "logStreamSeen";
-  readonly group: number;
-  readonly created: string;
-}
-
 /** A range of stream numbers, divided into slots of `pieces` numbers each. */
 interface Area {
   readonly first: number;
@@ -25,8 +19,6 @@ interface Area {
 /** The stream numbers that hold table settings. A table's slot is its id. */
 const tableArea: Area = { first: 2 ** 32, pieces: 1024 };
 const quotaArea: Area = { first: 2 ** 50, pieces: 64 };
-/** A piece is stored in the `created` field, which holds at most 256 characters. */
-const pieceLength = 250;
 
 const fieldPath = z
   .string()
@@ -76,46 +68,9 @@ export function readQuota(texts: LegacyTexts, slot: number): LegacyQuota | "unre
   return read(texts, quotaArea, slot, quotaSchema);
 }
 
-/** Events that replace a table's settings, or remove them. */
-export function settingsEvents(texts: LegacyTexts, table: number, settings: LegacySettings | undefined): PieceEvent[] {
-  const indexes = settings?.indexes?.map((index) => ({ ...index, fields: index.fields.map((path) => path.join(".")) }));
-  return write(texts, tableArea, table, settings && { ...settings, indexes: indexes ?? [] });
-}
-
-/** Events that replace a group's quota, or remove it. */
-export function quotaEvents(texts: LegacyTexts, group: string, quota: LegacyQuota | undefined): PieceEvent[] {
-  const used = new Set<number>();
-  for (const number of texts.keys()) {
-    const found = slotOf(number);
-    if (found?.kind !== "quota" || used.has(found.slot)) continue;
-    const stored = readQuota(texts, found.slot);
-    if (typeof stored === "object" && stored.group === group) return write(texts, quotaArea, found.slot, quota);
-    if (stored !== undefined) used.add(found.slot);
-  }
-  let slot = 0;
-  while (used.has(slot)) slot++;
-  return write(texts, quotaArea, slot, quota);
-}
-
 function read<T>(texts: LegacyTexts, area: Area, slot: number, schema: z.ZodType<T>): T | "unreadable" | undefined {
   let text = "";
   const first = area.first + slot * area.pieces;
   for (let piece = 0; piece < area.pieces && texts.has(first + piece); piece++) text += texts.get(first + piece);
   return text === "" ? undefined : (schema.safeParse(valueOfJson(text)).data ?? "unreadable");
-}
-
-function write(texts: LegacyTexts, area: Area, slot: number, value: object | undefined): PieceEvent[] {
-  const text = value === undefined ? "" : asciiJson(value);
-  const events: PieceEvent[] = [];
-  for (let piece = 0; piece < area.pieces; piece++) {
-    const group = area.first + slot * area.pieces + piece;
-    const created = text.slice(piece * pieceLength, (piece + 1) * pieceLength);
-    if (created !== "" || (texts.get(group) ?? "") !== "") events.push({ kind: "logStreamSeen", group, created });
-  }
-  return events;
-}
-
-/** Escapes to ASCII, so that splitting the text cannot break a character. */
-function asciiJson(value: object): string {
-  return JSON.stringify(value).replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }

@@ -1,6 +1,6 @@
 // In version 0.2, null is a value of a unique index like any other, and a router answers a scan for null by reading its
-// claim (the row that reserves a unique value). Nulls are therefore claimed until the cluster version is raised. From
-// then on, their claims are obsolete: nodes ignore conflicts on them and refuse to read them.
+// claim (the row that reserves a unique value). Once the cluster version is raised, those claims are obsolete:
+// nodes ignore conflicts on them and refuse to read them.
 
 import { type Fault, fault } from "../../base/kernel/fault.js";
 import { keyOfPosition } from "../table/key.js";
@@ -29,7 +29,3 @@ export const obsoleteNullClaim: Fault = fault(
   "the cluster has been upgraded, and unique indexes no longer contain nulls; retry the request",
   { nullClaim: true },
 );
-
-export function isObsoleteNullClaim({ detail }: Fault): boolean {
-  return detail?.nullClaim === true;
-}

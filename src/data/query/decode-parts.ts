@@ -1,6 +1,5 @@
 // Shared request decoders for keys, filters and lists.
 
-import type { Versioned } from "../../base/config/versions.js";
 import { type Fault, fail, fault, ok, type Result } from "../../base/kernel/fault.js";
 import type { Hash } from "../../base/kernel/hash.js";
 import { decodeRowKey, positionOf } from "../table/key.js";
@@ -13,8 +12,6 @@ import { decodeRangeFilter } from "./tenant-filter.js";
 export interface Target {
   readonly table: TableDef;
   readonly hash: Hash;
-  /** Decides the format of new cursors. */
-  readonly cluster?: Versioned | undefined;
 }
 
 export function positionAt(target: Target, given: unknown): Result<Position> {

@@ -2,7 +2,6 @@
 // In the result, keys are positions, documents are validated bytes and all limits hold.
 
 import { limits } from "../../base/config/limits.js";
-import type { Versioned } from "../../base/config/versions.js";
 import { afterBytes, type Bytes, compareBytes } from "../../base/kernel/bytes.js";
 import { fail, ok, type Result } from "../../base/kernel/fault.js";
 import type { Hash } from "../../base/kernel/hash.js";
@@ -36,19 +35,13 @@ export function isQueryOp(op: string): op is QueryOp {
 }
 
 /** Fails with BAD_REQUEST, BAD_KEY, BAD_DOCUMENT, BAD_FILTER, BAD_CURSOR, UNKNOWN_OPERATION or a limit's fault. */
-export function decodeQuery(
-  op: string,
-  body: unknown,
-  table: TableDef,
-  hash: Hash,
-  cluster?: Versioned,
-): Result<Query> {
+export function decodeQuery(op: string, body: unknown, table: TableDef, hash: Hash): Result<Query> {
   if (!isQueryOp(op))
     return fail(
       "UNKNOWN_OPERATION",
       `there is no operation ${JSON.stringify(op.slice(0, 80))}; there are ${queryOps.join(", ")}`,
     );
-  return decoders[op](body, { table, hash, cluster });
+  return decoders[op](body, { table, hash });
 }
 
 const decoders: { readonly [Op in QueryOp]: (body: unknown, target: Target) => Result<Query> } = {
@@ -278,7 +271,7 @@ function decodeWatch(body: unknown, target: Target): Result<Query> {
 }
 
 function fingerprintFor(target: Target, filter: Filter | undefined, queryWith: (form: unknown) => unknown): Bytes {
-  return fingerprintOfAny(target.table, filterForms(filter, target.cluster).map(queryWith), target.hash);
+  return fingerprintOfAny(target.table, filterForms(filter).map(queryWith), target.hash);
 }
 
 interface Reading {

@@ -1,18 +1,15 @@
 // The forms of a filter to which a cursor can be bound.
 
-import { supports, type Versioned } from "../../base/config/versions.js";
 import { encodeFilter } from "./filter.js";
 import type { Filter, Value } from "./query.js";
 import { withoutPairs } from "./text-dates.js";
 import { canonicalValue, compareValues } from "./value.js";
 
-/** New cursors use the first form. Release 0.3 issues and accepts only the filter with its members as written. */
-export function filterForms(filter: Filter | undefined, cluster: Versioned | undefined): readonly unknown[] {
+/** New cursors use the first form. Those of release 0.3 are bound to the filter with its members as written. */
+export function filterForms(filter: Filter | undefined): readonly unknown[] {
   if (filter === undefined) return [null];
   const unpaired = withoutPairs(filter);
-  const asWritten = [encodeFilter(unpaired), encodeFilter(filter)];
-  const canonical = canonicalForm(unpaired);
-  return supports(cluster, "canonicalCursors") ? [canonical, ...asWritten] : [...asWritten, canonical];
+  return [canonicalForm(unpaired), encodeFilter(unpaired), encodeFilter(filter)];
 }
 
 /** Independent of the order of members, alternatives and the values of `in`. */

@@ -61,6 +61,6 @@ export function decodeRangeCheck(given: Fields, target: Target): Result<RangeChe
 
 export type ScanQuery = Extract<Query, { op: "scan" }>;
 
-export function decodeScanBody(body: unknown, { table, hash, cluster }: Target): Result<ScanQuery> {
-  return decodeQuery("scan", body, table, hash, cluster) as Result<ScanQuery>;
+export function decodeScanBody(body: unknown, { table, hash }: Target): Result<ScanQuery> {
+  return decodeQuery("scan", body, table, hash) as Result<ScanQuery>;
 }

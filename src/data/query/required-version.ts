@@ -1,10 +1,10 @@
-// Finds operations that nodes of an earlier release cannot decode. They must not be sent until the cluster version is
+// Finds operations that nodes of the previous release cannot decode. They must not be sent until the cluster version is
 // raised, because such a node would reject the whole message, including the other operations in it.
 
 import type { Feature } from "../../base/config/versions.js";
 import { pathsOfChange } from "./change.js";
 import type { Op } from "./exec.js";
-import { eachPath, isFieldPath, termFields } from "./grouping.js";
+import { termFields } from "./grouping.js";
 import { needsExactForm } from "./path.js";
 import type { FieldChange, FieldPath, Filter } from "./query.js";
 
@@ -20,34 +20,13 @@ export function requirementOf(op: Op): readonly [Feature, string] | undefined {
     inElements.some((filter) => hasExactPath(filter, false))
   )
     return ["exactPaths", "a path with a quoted name"];
-  const operators = filtersOf(op).flatMap(operatorsIn);
-  const newer = operators.find((name) => name === "some" || name === "every" || name === "icontains");
-  if (newer !== undefined) return ["documentQueries", `a filter with ${newer}`];
-  if (op.op === "write" && op.steps.some(({ change }) => change?.some(({ operation }) => "where" in operation)))
-    return ["documentQueries", "a change with each or removeWhere"];
-  if (op.op === "aggregate" && eachPath(op.groupBy) !== undefined)
-    return ["documentQueries", "grouping by the elements of a list"];
-  if (op.op === "scan" && op.order !== undefined)
-    return op.order.fields.length > 1
-      ? ["documentQueries", "orderBy with several fields"]
-      : ["orderedQueries", "orderBy"];
-  if (op.op === "scan" && op.explain) return ["orderedQueries", "explaining a scan"];
-  if (op.op === "aggregate" && !op.groupBy.every(isFieldPath))
-    return ["orderedQueries", "grouping by key or time bucket"];
-  const ignoresCase = operators.includes("ieq") || operators.includes("iprefix");
-  return ignoresCase ? ["caseInsensitiveIndexes", "a filter with ieq or iprefix"] : undefined;
+  return undefined;
 }
 
 function filtersOf(op: Exclude<Op, { op: "get" }>): readonly (Filter | undefined)[] {
   if (op.op !== "write") return [op.filter];
   const reserved = op.phase?.kind === "reserve" ? op.phase.ranges.map(({ filter }) => filter) : [];
   return [...op.steps.map(({ condition }) => condition), ...reserved];
-}
-
-function operatorsIn(filter: Filter | undefined): readonly Filter["op"][] {
-  if (filter === undefined) return [];
-  if ("all" in filter) return filter.all.flatMap(operatorsIn);
-  return filter.op === "not" ? operatorsIn(filter.of) : [filter.op];
 }
 
 function withNested(changes: readonly FieldChange[]): readonly FieldChange[] {

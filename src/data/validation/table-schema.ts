@@ -1,7 +1,6 @@
 // A table's optional JSON Schema: validates a new one, and provides the check that writes must pass.
 
 import { limits } from "../../base/config/limits.js";
-import type { Feature } from "../../base/config/versions.js";
 import { type Fault, fail, fault, ok, type Result } from "../../base/kernel/fault.js";
 import { type Fields, isFields } from "../../base/kernel/fields.js";
 import { Budget } from "../query/budget.js";
@@ -49,13 +48,13 @@ export function decodeSchema(given: unknown): Result<string> {
   }
 }
 
-/** The feature that every node must have to use a stored schema. */
-export function featureOfSchema(text: string): Feature {
+/** Whether a stored schema needs the feature `generatedSchemas`. */
+export function isExtendedSchema(text: string): boolean {
   try {
-    return expand(JSON.parse(text)).isExtended ? "generatedSchemas" : "tableSchemas";
+    return expand(JSON.parse(text)).isExtended;
   } catch {
     // A router of release 0.4 has accepted it.
-    return "tableSchemas";
+    return false;
   }
 }
 

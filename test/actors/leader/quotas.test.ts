@@ -6,7 +6,6 @@ import { seededRandom } from "../../../src/base/kernel/random.js";
 import type { LedgerEvent } from "../../../src/control/ledger/event.js";
 import { emptyView, fold } from "../../../src/control/ledger/fold.js";
 import { layoutOf } from "../../../src/control/ledger/layout.js";
-import { quotaEvents } from "../../../src/data/legacy/ledger-texts.js";
 
 const nodes = ["n1", "n2"];
 const events: readonly LedgerEvent[] = [
@@ -18,7 +17,7 @@ const events: readonly LedgerEvent[] = [
     table: { id: 1, name: "t", partitioning: "hash", key: { partition: "string" }, replicas: 2 },
     fragments: [{ id: 0, from: new Uint8Array(0), to: undefined, group: 0, replicas: nodes }],
   },
-  ...quotaEvents(new Map(), "acme", { group: "acme", rows: 8, keys: ["t"] }),
+  { kind: "quotaSet", quota: { group: "acme", rows: 8, keys: ["t"] } },
 ];
 
 describe("leader: quotas", () => {

@@ -9,6 +9,7 @@ import { streams, subjects } from "../../../src/base/names/subjects.js";
 import type { LedgerEvent } from "../../../src/control/ledger/event.js";
 import { encodeLedgerRecord } from "../../../src/control/ledger/record.js";
 import type { VersionRecord } from "../../../src/control/ledger/version-record.js";
+import { quotaText, settingsText } from "../../compat/ledger-texts.js";
 import { createTable, Sim } from "./world.js";
 
 const release = { kind: "releaseVersion" } as const;
@@ -49,9 +50,6 @@ function appendToLedger(sim: Sim, ...events: Parameters<typeof encodeLedgerRecor
   sim.streams.append(streams.ledger(0), subjects.ledger(0), bytes, seq);
 }
 
-/** The stream numbers under which release 0.2 stores the settings of table 1, and the first quota. */
-const [settingsSlot, quotaSlot] = [2 ** 32 + 1024, 2 ** 50];
-
 /** The ledger of a stopped cluster of release 0.2 or 0.3. The primary of its only fragment is on `n1`. */
 function stoppedCluster(version: 2 | 3, record?: Partial<VersionRecord>, partition = 0): Sim {
   const sim = new Sim({ partition, partitions: partition + 1 });
@@ -69,8 +67,8 @@ function stoppedCluster(version: 2 | 3, record?: Partial<VersionRecord>, partiti
       table: { id: 1, name: "users", partitioning: "range", key: { partition: "string" }, replicas: 2 },
       fragments: [{ id: partition, from: new Uint8Array(0), to: undefined, group: 0, replicas: ["n1", "n2"] }],
     },
-    { kind: "logStreamSeen", group: settingsSlot, created: JSON.stringify(settings) },
-    { kind: "logStreamSeen", group: quotaSlot, created: JSON.stringify({ group: "acme", perSecond: 5, keys: [] }) },
+    ...settingsText(1, settings),
+    ...quotaText(0, { group: "acme", perSecond: 5, keys: [] }),
     ...(version === 3 ? [{ kind: "clusterVersionRaised", version } as const] : []),
   ];
   const bytes = encodeLedgerRecord({ term: 1, member: "c0", nonce: "", events });
@@ -186,7 +184,7 @@ describe("a cluster below version 4", function () {
 
   it("reports corrupt settings, and discards them only when forced", () => {
     const sim = stoppedCluster(2);
-    appendToLedger(sim, { kind: "logStreamSeen", group: settingsSlot, created: "{" });
+    appendToLedger(sim, ...settingsText(1, { nextIndex: "damaged" }));
     assertWaits(startAll(sim), /table users cannot be decoded/, 2);
     assert.equal(sim.view().incidents.at(-1)?.subtype, "settingsUnreadable");
     sim.admin(force);

@@ -97,18 +97,6 @@ describe("router: transactions", () => {
     assert.deepEqual(world.body(next), { committed: true });
   });
 
-  it("rejects transactions while a node runs an older version, and names the node", () => {
-    world.append({ kind: "nodeUp", node: "n2", incarnation: "n2-old", bootCount: 2 });
-    const asked = transact(pay("a", "h"));
-    const paused = world.ask("foreshard.query._cluster.pauseTransactions", { token: "backup", forMs: 100 });
-    for (const one of [asked, paused]) {
-      const { code, message } = world.fault(one);
-      assert.equal(code, "NOT_POSSIBLE");
-      assert.match(message, /n2 runs an earlier version/);
-    }
-    assert.equal(world.asks.length, 0);
-  });
-
   it("on shutdown, fails unfinished transactions and releases all locks", () => {
     const done = transact(pay("a", "h"));
     const open = transact(pay("b", "i"));

@@ -15,7 +15,7 @@ import { OldApplication } from "../upgrade/old-application.js";
 import { buildCommit, existingBuild, previousCommit } from "../upgrade/release.js";
 import { Rollout } from "../upgrade/rollout.js";
 import { NatsServers } from "../upgrade/servers.js";
-import { allFeatures, type Deferrable } from "../workload/features.js";
+import { allFeatures } from "../workload/features.js";
 import { liveEnvironment } from "../workload/live.js";
 import { describe, passed } from "../workload/verdict.js";
 import { CombinedWorkload } from "../workload/workload.js";
@@ -44,12 +44,11 @@ async function upgrade(cleanup: Cleanup, previousBuild: string) {
 
   const cluster = { login, folder, ready: { natsUrl } };
   const environment = await liveEnvironment(cleanup, cluster, false);
-  const deferred = new Set<Deferrable>();
-  const workload = await CombinedWorkload.open({ ...environment, deferred }, options.seed, allFeatures);
+  const workload = await CombinedWorkload.open(environment, options.seed, allFeatures);
   const application = await OldApplication.start(cleanup, previousBuild, natsUrl, seededRandom(options.seed));
   const dwellMs = options.dwell * 1000;
-  const [newcomer, onRaised] = [machine("south"), () => deferred.clear()];
-  const rollout = new Rollout({ previousBuild, machines, newcomer, db, core, application, dwellMs, onRaised });
+  const newcomer = machine("south");
+  const rollout = new Rollout({ previousBuild, machines, newcomer, db, core, application, dwellMs });
   workload.start();
   await rollout.run();
 

@@ -22,7 +22,6 @@ export interface Deployment {
   readonly application: OldApplication;
   /** How long the workload runs after each step. */
   readonly dwellMs: number;
-  onRaised(): void;
 }
 
 const raiseEvent: LedgerEvent["kind"] = "clusterVersionRaised";
@@ -46,7 +45,6 @@ export class Rollout {
     await this.replace(east, "SIGTERM", currentBuild);
     await this.expectHeld();
     await this.raiseAndKill();
-    this.deployment.onRaised();
     await west.stop("SIGTERM");
     await this.expectRejected(west, /has format 4/);
     await this.expectRejected(newcomer, /upgrade it to 0\.5/);

@@ -9,7 +9,6 @@ import { type Doc, type Operation, type Read, type Step, stampOf } from "./model
 import {
   actionFeatures,
   type CallerOptions,
-  fullTransactions,
   isExhausted,
   librarySteps,
   type Request,
@@ -43,7 +42,6 @@ export class Caller {
   async next(): Promise<void> {
     const { run, random, options } = this;
     const action = pick(random, options.actions);
-    if (fullTransactions.includes(action) && run.defers("fullTransactions")) return;
     const open = options.isElection
       ? run.tables.slice(0, 1)
       : (options.tables ?? run.tables).filter(({ isOpen }) => isOpen);
@@ -352,7 +350,7 @@ export class Caller {
   /** A function that keeps losing gets priority, except in an older cluster or if a rate quota slows down its reads. */
   private mayStarve({ action, startMs, deadlineMs }: Request, error: FaultError): boolean {
     const { run, options } = this;
-    const lacksPriority = run.defers("fullTransactions") || options.user === "throttled" || this.isThrottledTenant();
+    const lacksPriority = options.user === "throttled" || this.isThrottledTenant();
     const isLate = run.now() > startMs + deadlineMs * 0.75 && (isExhausted(error) || error.retry !== "no");
     return actionFeatures[action] === "functions" && lacksPriority && !this.isAlone && isLate;
   }

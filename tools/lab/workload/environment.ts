@@ -2,7 +2,6 @@
 
 import type { Call } from "../../../cluster/client/call.js";
 import type { AddUserOptions, Client, Key } from "../../../cluster/client/index.js";
-import type { Deferrable } from "./features.js";
 import type { Doc } from "./model.js";
 
 export interface Session {
@@ -37,8 +36,6 @@ export interface Environment {
   readonly batchBytes: number;
   /** Faults may remove log records, so a change feed may end with `TRIMMED`. */
   readonly losesLog: boolean;
-  /** Features that the workload must not use yet. The environment removes entries during the run. */
-  readonly deferred?: ReadonlySet<Deferrable>;
   /** Sends one plain NATS request with operator permissions. */
   readonly request: Call;
   addUser(user: AddUserOptions): Promise<void>;

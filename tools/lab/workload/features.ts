@@ -38,13 +38,6 @@ export const allFeatures = [
 ] as const;
 export type Feature = (typeof allFeatures)[number];
 
-/** The features and request shapes that are postponed while the cluster version is held. */
-export type Deferrable =
-  | Extract<Feature, "tenants" | "calendar" | "alter" | "ordered" | "schema" | "updateRange">
-  | "spanningBatches"
-  | "fullTransactions"
-  | "uniqueNulls";
-
 /** A random subset (swarm testing, Groce et al. 2012): a feature that is always on can hide the bugs of another. */
 export function featuresOf(seed: number): readonly Feature[] {
   const random = seededRandom(seed).fork("features");

@@ -121,7 +121,7 @@ export class OrderedTable {
     await this.checkPages();
     if (this.random.next() < 0.5) await this.checkSteps();
     if (this.random.next() < 0.2) await this.checkGroups();
-    if (await this.supports("documentQueries")) await this.checkLists();
+    await this.checkLists();
     if (await this.supports("renameChange")) await this.renameField();
   }
 
@@ -268,7 +268,6 @@ export class OrderedTable {
 
   /** An aggregate and an ordered scan give exact results, wherever their steps end. */
   private async checkSteps(): Promise<void> {
-    if (!(await this.supports("resumableReads"))) return;
     const chosen = this.keyOrder
       .map((key) => ({ key, doc: this.rows.get(key) ?? {} }))
       .filter(({ doc }) => doc.g === 1);

@@ -4,7 +4,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Catalog, readCatalog } from "../../../cluster/backup/continuous/catalog.js";
 import { coverageOf, spansWithoutCopy } from "../../../cluster/backup/continuous/coverage.js";
 import { pendingIn } from "../../../cluster/backup/continuous/recorder.js";
-import { supportsContinuous } from "../../../cluster/backup/continuous/run.js";
 import { readRecords } from "../../../cluster/backup/record-file.js";
 import { openSnapshot } from "../../../cluster/backup/snapshot.js";
 import type { Row } from "../../../cluster/client/index.js";
@@ -39,7 +38,6 @@ export class PointInTime {
   async recordWithInterruptions(): Promise<void> {
     const { run } = this;
     const random = run.random.fork("pitr");
-    while (!(await this.isSupported())) if (!(await run.pause(random, run.env.operatorMs))) return;
     const tables = run.tables.map((table) => table.name);
     do {
       const startMs = run.now();
@@ -65,7 +63,6 @@ export class PointInTime {
   /** Call when the cluster is healthy and the callers have stopped. */
   async check(): Promise<void> {
     const { run } = this;
-    if (!(await this.isSupported())) return;
     const catalog = await this.catchUp();
     const random = run.random.fork("restore times");
     const times = await this.sampleTimes(catalog);
@@ -101,10 +98,6 @@ export class PointInTime {
     run.expect("backups", gaps.length === 0 || losesLog, () =>
       [`the backup has gaps that no outage explains: ${JSON.stringify(gaps)}`, ...this.warnings].join("\n"),
     );
-  }
-
-  private async isSupported(): Promise<boolean> {
-    return this.run.db.admin.journalTables().then(supportsContinuous, () => false);
   }
 
   private failed(startMs: number, error: unknown): void {

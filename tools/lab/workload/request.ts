@@ -34,8 +34,6 @@ export const actionFeatures: Readonly<Partial<Record<Action, Feature>>> = {
   updateFirst: "transactions",
 };
 
-export const fullTransactions: readonly Action[] = ["scanAndWrite", "writeAndRead", "updateFirst"];
-
 export interface CallerOptions {
   readonly name: string;
   readonly kind: "library" | "plain";

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, FaultError, type Row } from "../../../cluster/client/index.js";
 import type { Random } from "../../../src/base/kernel/random.js";
 import type { Environment } from "./environment.js";
-import { type Deferrable, type Feature, Overlaps } from "./features.js";
+import { type Feature, Overlaps } from "./features.js";
 import {
   type Doc,
   type Filter,
@@ -60,24 +60,12 @@ export class Run {
     readonly db: Client,
   ) {
     this.tenants = drawTenants(random.fork("tenants"), features, env.batchBytes);
-    const initial = features
-      .map((feature) => (feature === "credentials" ? "tenants" : feature))
-      .filter((feature) => feature !== "tenants" || !this.defers(feature));
+    const initial = features.map((feature) => (feature === "credentials" ? "tenants" : feature));
     this.tables = drawTables(random.fork("tables"), initial, this.tenants);
   }
 
   has(feature: Feature): boolean {
     return this.features.includes(feature);
-  }
-
-  defers(what: Deferrable): boolean {
-    return this.env.deferred?.has(what) === true;
-  }
-
-  /** Starts `task` as soon as `what` is no longer deferred. */
-  async whenAllowed(what: Deferrable, task: () => Promise<unknown>): Promise<void> {
-    while (this.defers(what) && !this.isStopping) await sleep(200);
-    if (!this.defers(what)) await task();
   }
 
   /** Returns monotonic time, in milliseconds since 1970. */

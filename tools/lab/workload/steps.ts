@@ -58,7 +58,7 @@ export class StepSource {
   }
 
   batch(table: TestTable): Step[] {
-    return this.run.defers("spanningBatches") ? [this.step(table)] : this.several([table]);
+    return this.several([table]);
   }
 
   /** Sets `flag` on exactly one row. Few states are valid afterwards, so a torn read cannot pass for one of them. */
@@ -124,7 +124,6 @@ export class StepSource {
       const clashShare = rule?.possible.endMs === never ? 0.5 : this.unindexedClashShare;
       const value = (): string => (random.next() < clashShare ? pick(random, tenant.keys) : key);
       doc[field] = this.hasLists ? pick(random, [value(), null, [value(), value()]]) : value();
-      if (doc[field] === null && run.defers("uniqueNulls")) delete doc[field];
     }
     return doc;
   }

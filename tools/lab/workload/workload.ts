@@ -102,12 +102,12 @@ export class CombinedWorkload {
       if (table.name === droppedTable) spawn(recreateRepeatedly(run, table, () => this.watch(table)));
     }
     if (run.has("rowQuota")) for (const tenant of run.tenants.slice(1)) spawn(setRowQuota(run, tenant));
-    if (run.has("alter")) spawn(run.whenAllowed("alter", () => this.alterations.alterRepeatedly()));
-    if (run.has("ordered")) spawn(run.whenAllowed("ordered", () => this.ordered.drive()));
-    if (run.has("calendar")) spawn(run.whenAllowed("calendar", () => this.calendar.changeRepeatedly()));
+    if (run.has("alter")) spawn(this.alterations.alterRepeatedly());
+    if (run.has("ordered")) spawn(this.ordered.drive());
+    if (run.has("calendar")) spawn(this.calendar.changeRepeatedly());
     if (run.has("deleteRange")) spawn(this.rangeDeletes.deleteRepeatedly());
-    if (run.has("updateRange")) spawn(run.whenAllowed("updateRange", () => updateRepeatedly(run)));
-    if (run.has("schema")) spawn(run.whenAllowed("schema", () => setSchemasRepeatedly(run)));
+    if (run.has("updateRange")) spawn(updateRepeatedly(run));
+    if (run.has("schema")) spawn(setSchemasRepeatedly(run));
     if (tenantTables(run).length > 0) spawn(new Intruder(run).tryRepeatedly());
     if (run.has("backup")) spawn(this.backups.takeRepeatedly());
     if (run.has("pitr") && run.has("faults")) for (const table of run.tables) spawn(this.pointInTime.probe(table));
@@ -174,7 +174,7 @@ export class CombinedWorkload {
     await run.env.addUser({ user: "throttled", role: "operator" });
     const perSecond = Math.ceil(pick(run.random, [2000, 6000]) / run.env.thinkMs);
     if (run.has("rateQuota")) await run.retry(() => run.db.admin.setQuota({ group: "throttled", perSecond }));
-    if (run.has("rateQuota") && run.has("tenants") && !run.defers("tenants"))
+    if (run.has("rateQuota") && run.has("tenants"))
       await run.retry(() => run.db.admin.setQuota({ group: tenantGroup(throttledTenant), perSecond }));
     for (const options of run.tenants.flatMap((tenant) => this.callersOf(tenant))) {
       const session = await (options.tables === undefined

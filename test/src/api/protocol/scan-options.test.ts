@@ -39,20 +39,7 @@ describe("ordered scans and groups between routers and nodes", () => {
       assert.equal(decodeScanOptions(given), undefined);
   });
 
-  it("require the cluster version, as filters that ignore case do", () => {
-    const condition = must(decodeFilter({ $or: [{ a: 1 }, { $not: { a: { ieq: "x" } } }] }));
-    const write: Op = {
-      op: "write",
-      requestId: "r",
-      steps: [{ act: "delete", ...place, document: range.from, condition }],
-    };
-    assert.deepEqual(
-      [plain, ordered, grouped, write].map((op) => requirementOf(op)?.[0]),
-      [undefined, "orderedQueries", "orderedQueries", "caseInsensitiveIndexes"],
-    );
-  });
-
-  it("require version 4 for lists, icontains and several fields", () => {
+  it("need no later cluster version for lists, icontains and several fields", () => {
     const step = { act: "change", ...place, document: range.from } as const;
     const changes = [{ each: {} }, { removeWhere: 1 }].map((a) => must(decodeChange({ a })));
     const filters = [{ some: 1 }, { every: 1 }, { icontains: "" }].map((a) =>
@@ -63,6 +50,6 @@ describe("ordered scans and groups between routers and nodes", () => {
       ...filters.map((condition): Op => ({ op: "write", requestId: "r", steps: [{ ...step, condition }] })),
       ...changes.map((change): Op => ({ op: "write", requestId: "r", steps: [{ ...step, change }] })),
     ];
-    for (const op of ops) assert.equal(requirementOf(op)?.[0], "documentQueries", JSON.stringify(op));
+    for (const op of ops) assert.equal(requirementOf(op), undefined, JSON.stringify(op));
   });
 });

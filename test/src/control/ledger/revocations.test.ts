@@ -14,7 +14,7 @@ import { copyView, cutSnapshot, decodeSnapshot, encodeSnapshot } from "../../../
 import type { ClusterView } from "../../../../src/control/ledger/view.js";
 import { must, refused } from "../../../results.js";
 
-const currentView = (): ClusterView => ({ ...emptyView(0), clusterVersion: 3 });
+const currentView = (): ClusterView => ({ ...emptyView(0), clusterVersion: 4 });
 
 function evaluate(view: ClusterView, timeMs: number, tenant: string, id?: string) {
   const request = { kind: "revokeCredentials", key: revocationKey(tenant, id), isById: id !== undefined } as const;
@@ -81,7 +81,7 @@ describe("revocations of tenant credentials", () => {
   });
 
   it("are imported only if they are later, current and not from the future", () => {
-    const view = { ...currentView(), clusterVersion: 4 };
+    const view = currentView();
     const nowMs = 2 * maxCredentialLifetimeMs;
     const imported = (...entries: [tenant: string, atMs: number][]) => {
       const revocations = entries.map(([tenant, atMs]): [string, number] => [revocationKey(tenant, undefined), atMs]);
@@ -96,9 +96,5 @@ describe("revocations of tenant credentials", () => {
     );
     assert.deepEqual(must(imported(["zeta", nowMs - 1])), []);
     refused(imported(["acme", 2 * nowMs]), "BAD_REQUEST", /clock/);
-  });
-
-  it("need cluster version 3", () => {
-    refused(evaluate(emptyView(0), 1000, "acme"), "NOT_POSSIBLE", /upgrade status/);
   });
 });

@@ -6,8 +6,8 @@ import { tableNamed } from "../../../../src/control/ledger/lookup.js";
 import { decodeLedgerRecord, encodeLedgerRecord } from "../../../../src/control/ledger/record.js";
 import { decodeSnapshot, encodeSnapshot } from "../../../../src/control/ledger/snapshot.js";
 import type { ClusterView } from "../../../../src/control/ledger/view.js";
-import { settingsEvents } from "../../../../src/data/legacy/ledger-texts.js";
 import type { IndexDef, TableDef } from "../../../../src/data/table/table.js";
+import { settingsText } from "../../../compat/ledger-texts.js";
 import { must } from "../../../results.js";
 
 const table: TableDef = { id: 7, name: "users", partitioning: "hash", key: { partition: "string" }, replicas: 3 };
@@ -23,6 +23,11 @@ const indexes: IndexDef[] = [
   },
 ];
 
+function settingsEvents(kept: readonly IndexDef[], more: object = {}) {
+  const stored = kept.map((index) => ({ ...index, fields: index.fields.map((path) => path.join(".")) }));
+  return settingsText(table.id, { ...more, nextIndex: 5, indexes: stored });
+}
+
 function withTable(): ClusterView {
   const view = emptyView(0);
   const fragments = [{ id: 16, from: new Uint8Array(0), to: undefined, group: 0, replicas: ["n1"] }];
@@ -31,13 +36,11 @@ function withTable(): ClusterView {
 }
 
 describe("table settings in the format of release 0.2", () => {
-  it("round-trip through records that release 0.1 accepts, with any field names", () => {
+  it("are read from several pieces, with any field names", () => {
     const view = withTable();
-    const events = settingsEvents(view.legacyTexts, table.id, { ttlMs: 5000, nextIndex: 5, indexes });
-    assert.ok(events.length > 2, "cut into pieces");
+    const events = settingsEvents(indexes, { ttlMs: 5000 });
     const record = must(decodeLedgerRecord(encodeLedgerRecord({ term: 1, member: "c1", nonce: "a", events })));
     for (const event of record.events) {
-      assert.ok(event.kind === "logStreamSeen" && event.created.length <= 256, "an event that version 0.1 takes");
       applyEvent(view, event);
     }
     assert.deepEqual(tableNamed(view, "users"), { ...table, ttlMs: 5000, indexes });
@@ -46,18 +49,17 @@ describe("table settings in the format of release 0.2", () => {
 
   it("survive a snapshot by a leader of release 0.1", () => {
     const view = withTable();
-    for (const event of settingsEvents(view.legacyTexts, table.id, { ttlMs: 5000, nextIndex: 5, indexes }))
-      applyEvent(view, event);
+    for (const event of settingsEvents(indexes, { ttlMs: 5000 })) applyEvent(view, event);
     view.tables.set(table.id, table);
     const read = must(decodeSnapshot(encodeSnapshot(view)));
     assert.deepEqual(tableNamed(read, "users"), { ...table, ttlMs: 5000, indexes });
   });
 
-  it("leave no stale pieces when they shrink or are removed", () => {
+  it("can shrink and be removed", () => {
     const view = withTable();
     const change = (kept: readonly IndexDef[] | undefined): void => {
-      const settings = kept === undefined ? undefined : { nextIndex: 5, indexes: kept };
-      for (const event of settingsEvents(view.legacyTexts, table.id, settings)) applyEvent(view, event);
+      for (const event of kept === undefined ? settingsText(table.id, undefined) : settingsEvents(kept))
+        applyEvent(view, event);
     };
     change(indexes);
     change(indexes.slice(0, 1));

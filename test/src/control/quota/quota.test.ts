@@ -1,15 +1,14 @@
 // Tests quota definitions: validation, row ownership, storage in the ledger, and predicted exhaustion.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
 import { readSize } from "../../../../src/base/text/size.js";
 import { applyEvent, emptyView } from "../../../../src/control/ledger/fold.js";
 import { fullByForecast, fullByGrowth } from "../../../../src/control/quota/outlook.js";
 import { ownershipOf } from "../../../../src/control/quota/ownership.js";
 import { claimedBy, type Quota, quotaAfter } from "../../../../src/control/quota/quota.js";
-import { quotaEvents } from "../../../../src/data/legacy/ledger-texts.js";
 import { positionOf } from "../../../../src/data/table/key.js";
 import type { KeyValue } from "../../../../src/data/table/table.js";
+import { quotaText } from "../../../compat/ledger-texts.js";
 import { testHash } from "../../../hash.js";
 import { must } from "../../../results.js";
 
@@ -73,27 +72,18 @@ describe("quotas", () => {
     assert.deepEqual(claimedBy(quotas, of("new", "x", "notes:42")), { group: "n", key: "notes:42" });
   });
 
-  it("round-trip through the ledger format of release 0.2", () => {
-    const word = fc.string({ unit: "binary", minLength: 1, maxLength: 64 });
-    const quota = fc.record({ group: word, rows: fc.integer({ min: 1 }), keys: fc.array(word, { maxLength: 16 }) });
-    fc.assert(
-      fc.property(fc.array(fc.tuple(quota, fc.boolean()), { maxLength: 6 }), (steps) => {
-        const view = emptyView(0);
-        const expected = new Map<string, Quota>();
-        for (const [one, isGone] of steps) {
-          if (isGone) expected.delete(one.group);
-          else expected.set(one.group, one);
-          for (const event of quotaEvents(view.legacyTexts, one.group, isGone ? undefined : one)) {
-            assert.ok(event.kind === "logStreamSeen" && event.created.length <= 256);
-            applyEvent(view, event);
-          }
-        }
-        const kept = view.quotas.values();
-        const byGroup = (quotas: Iterable<Quota>): string[] => [...quotas].map((one) => JSON.stringify(one)).sort();
-        assert.deepEqual(byGroup(kept), byGroup(expected.values()));
-      }),
-      { numRuns: 30 },
-    );
+  it("are read, replaced and removed in the ledger format of release 0.2", () => {
+    const view = emptyView(0);
+    const long = { group: "long", rows: 1, keys: Array.from({ length: 16 }, (_, at) => `${at}`.padEnd(40, "é")) };
+    const other = { group: "other", perSecond: 5, keys: [] };
+    const quotasWith = (slot: number, quota: Quota | undefined): Quota[] => {
+      for (const event of quotaText(slot, quota)) applyEvent(view, event);
+      return [...view.quotas.values()];
+    };
+    assert.deepEqual(quotasWith(0, long), [long]);
+    assert.deepEqual(quotasWith(1, other), [long, other]);
+    assert.deepEqual(quotasWith(0, { ...long, keys: [] }), [other, { ...long, keys: [] }]);
+    assert.deepEqual(quotasWith(0, undefined), [other]);
   });
 
   it("predict when they will be reached", () => {

@@ -15,11 +15,10 @@ import { must } from "../../../results.js";
 const table: TableDef = { id: 16, name: "t", partitioning: "range", key: { partition: "string" }, replicas: 1 };
 const position = Uint8Array.of(2, 97, 0);
 const place = { viewSeq: 1, marks: [] };
-const decode = (op: string, body: unknown, clusterVersion = 4) =>
-  decodeQuery(op, body, table, testHash, { clusterVersion });
+const decode = (op: string, body: unknown) => decodeQuery(op, body, table, testHash);
 
-function cursorOf(op: string, body: unknown, clusterVersion = 4): string {
-  const query = must(decode(op, body, clusterVersion));
+function cursorOf(op: string, body: unknown): string {
+  const query = must(decode(op, body));
   if (query.op === "watch") return encodeWatchCursor(query.fingerprint, place, testHash);
   assert.ok(query.op === "scan");
   return query.order === undefined
@@ -42,17 +41,16 @@ describe("the filter of a cursor", () => {
   ] as const)
     it(`may list its members in any order: ${op} ${JSON.stringify(more)}`, () => {
       const cursor = cursorOf(op, { ...more, filter });
-      for (const version of [3, 4]) must(decode(op, { ...more, filter: reordered, cursor }, version));
+      must(decode(op, { ...more, filter: reordered, cursor }));
       for (const other of others) assert.equal(decode(op, { ...more, filter: other, cursor }).ok, false);
     });
 
-  it("has the form of release 0.3 during an upgrade, which stays valid afterwards", () => {
+  it("may have the form of release 0.3", () => {
     const at = "2026-03-01T12:00:00.000Z";
     const bound = ["watch", { $and: [{ z: { eq: 1 } }, { at: { ge: at } }] }];
     const cursor = encodeWatchCursor(fingerprintOf(table, bound, testHash), place, testHash);
     const request = { filter: { z: 1, at: { ge: at } } };
     for (const body of [request, fieldsOf(withTextDates("watch", request))]) {
-      assert.equal(cursorOf("watch", body, 3), cursor);
       must(decode("watch", { ...body, cursor }));
     }
   });

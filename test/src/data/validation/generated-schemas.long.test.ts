@@ -6,7 +6,7 @@ import { seededRandom } from "../../../../src/base/kernel/random.js";
 import type { Value } from "../../../../src/data/query/query.js";
 import { descriptiveFormats, uuidFormats } from "../../../../src/data/validation/formats.js";
 import { compilePattern } from "../../../../src/data/validation/pattern.js";
-import { decodeSchema, featureOfSchema, SchemaCheck } from "../../../../src/data/validation/table-schema.js";
+import { decodeSchema, isExtendedSchema, SchemaCheck } from "../../../../src/data/validation/table-schema.js";
 import { must } from "../../../results.js";
 import { times } from "../query/costly.js";
 import { pydanticModels } from "./pydantic-models.js";
@@ -104,7 +104,7 @@ describe("generated schemas", function () {
   });
 
   it("need cluster version 5 for what release 0.4 cannot compile", () => {
-    const featureOf = (v: object) => featureOfSchema(must(decodeSchema(field(v))));
+    const isExtended = (v: object) => isExtendedSchema(must(decodeSchema(field(v))));
     const nested = { $id: "a", $defs: { b: {} }, $ref: "#/$defs/b" };
     for (const v of [
       { pattern: "(?!a)" },
@@ -114,8 +114,8 @@ describe("generated schemas", function () {
       { discriminator: {} },
       nested,
     ])
-      assert.equal(featureOf(v), "generatedSchemas", JSON.stringify(v));
-    assert.equal(featureOf({ format: "email", pattern: "[(?=]\\p{L}" }), "tableSchemas");
+      assert.equal(isExtended(v), true, JSON.stringify(v));
+    assert.equal(isExtended({ format: "email", pattern: "[(?=]\\p{L}" }), false);
   });
 
   it("compare multipleOf in decimal", () => {
