@@ -62,8 +62,7 @@ import { noSubscriptions, onStreamEnd, reviewSubscriptions, subscriptionsTimer }
 import { Surveyor } from "./node/surveyor.js";
 import { createVerifyRound, onVerifyDone, verifyTick, verifyTimer } from "./node/verify.js";
 import { onLoad, workSinkOf } from "./node/work.js";
-import { OpeningTurns } from "./shard/opening-turns.js";
-import { createSharedState } from "./shard/shared-state.js";
+import { createServices } from "./shard/services/index.js";
 
 export type { NodeConfig, NodeMessage, NodeWiring };
 
@@ -79,12 +78,13 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     diskReadsPerSecond: config.diskReadsPerSecond,
     stored: readStoredCapacity(wiring.store),
   });
-  const shared = createSharedState();
+  const services = createServices(wiring.store);
+  services.load.pacer = power.delays.pacer;
   const reportDemand = createDemandReporter();
   const state: NodeState = {
     config,
     wiring,
-    shared,
+    services,
     tickets,
     partitions: Array.from({ length: config.partitions }, (_, partition) => ({
       tail: createTail({ partition, tickets, isRelaxed: true }),
@@ -100,12 +100,11 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     sharedWriters: new Map(),
     sharedReader: new SharedReader(tickets, wiring.hash),
     warmer: new CacheWarmer(wiring.store, tickets, power.delays.pacer),
-    surveyor: new Surveyor(wiring.store, tickets, shared.keys),
+    surveyor: new Surveyor(wiring.store, tickets, services.load.keys),
     diskReads: new DiskReads(),
     jobs: new IdMap(),
     nextJob: 1,
     opsUnderWay: 0,
-    pauses: new Map(),
     opsOfUsers: new Map(),
     accessBySubject: new Map(),
     bytesUnderWay: 0,
@@ -140,9 +139,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
     quotasFingerprint: "",
     leaving: false,
   };
-  state.shared.pacer = power.delays.pacer;
-  state.shared.openings = new OpeningTurns();
-  state.shared.work = workSinkOf(state);
+  services.load.work = workSinkOf(state);
   return { mailboxLimit: limits.mailbox, step: (message, context) => dispatch(handlers, state, message, context) };
 }
 
@@ -283,18 +280,18 @@ function onWoke(state: NodeState, message: Extract<NodeMessage, { kind: "woke" }
 /** While many replicas are opening, the regular heartbeats report them, because each report causes a ledger record. */
 function onStatusUrgent(state: NodeState, context: Context): Effects {
   const openings = nextOpenings(state, context);
-  return state.shared.openings?.hasQueue ? openings : [...openings, ...armUrgent(state, context)];
+  return state.services.turns.openings.hasQueue ? openings : [...openings, ...armUrgent(state, context)];
 }
 
-function nextOpenings({ shared, shards }: NodeState, { nowMs }: Context): Effects {
-  return (shared.openings?.advance(shared.statuses, nowMs) ?? []).flatMap(({ fragment, timer }): Effects => {
+function nextOpenings({ services: { turns, reports }, shards }: NodeState, { nowMs }: Context): Effects {
+  return turns.openings.advance(reports.statuses, nowMs).flatMap(({ fragment, timer }): Effects => {
     const to = shards.get(fragment)?.actor;
     return to === undefined ? [] : [{ kind: "tell", to, message: { kind: "woke", name: timer } }];
   });
 }
 
 function onBeatTimer(state: NodeState, context: Context): Effects {
-  state.shared.utilization = utilizationOf(state.power.power);
+  state.services.load.utilization = utilizationOf(state.power.power);
   state.power.paceMoves(state.partitions.some(({ tail }) => hasRecentMoves(tail.view, context.wallMs)));
   return [
     ...beat(state, context),
@@ -309,7 +306,7 @@ function onSampleTimer(state: NodeState, context: Context): Effects {
   const effects = state.sampling.tick(context, (sinceMs) =>
     state.partitions.some(({ tail }) => hasCopiedSince(tail.view, state.config.id, sinceMs)),
   );
-  state.shared.cpuUse = state.sampling.cpuUse();
+  state.services.load.cpuUse = state.sampling.cpuUse();
   return [...effects, ...storeCapacity(state)];
 }
 

@@ -1,64 +1,141 @@
-// The actor for one replica of a fragment: its log position, its rows and, as primary, the order of writes.
-// - Only the log sequence decides who may write (I3); the ledger only says who should try.
-// - Every replica applies the same records in the same order (I4), one commit each (I6).
-// The handlers are in `shard/`.
+// The actor for one replica of a fragment. It composes the owners of its state, which are the folders of `shard/`.
+// - An owner's state is private to its folder. Others call the functions that its `index.ts` exports.
+// - An owner builds on `core`, on the node's `services`, and on the owners that are created before it.
 
-import type { PeerAnswer } from "../src/api/protocol/peer.js";
+import type { HeldRow, PeerAnswer } from "../src/api/protocol/peer.js";
 import { limits } from "../src/base/config/limits.js";
 import type { Context } from "../src/base/kernel/context.js";
 import { dispatch, type Handlers } from "../src/base/kernel/dispatch.js";
-import { type Actor, type Effect, type Effects, none } from "../src/base/kernel/effect.js";
+import {
+  type Actor,
+  type AskOutcome,
+  type Effect,
+  type Effects,
+  type LogRecord,
+  none,
+  type ReadOutcome,
+  type ReplyTo,
+  type Ticket,
+} from "../src/base/kernel/effect.js";
+import { invariant } from "../src/base/kernel/invariant.js";
+import { childFailed } from "../src/base/kernel/kernel.js";
 import { countingTickets } from "../src/base/kernel/tickets.js";
 import { segmentLog } from "../src/base/names/log-segments.js";
 import { metadataKey } from "../src/data/fragment/layout.js";
-import { decodeReplicaMetadata, emptyReplica } from "../src/data/fragment/replica.js";
-import type { Op } from "../src/data/query/exec.js";
+import { decodeReplicaMetadata, emptyReplica, type Replica } from "../src/data/fragment/replica.js";
+import type { Op, OpResult } from "../src/data/query/exec.js";
 import type { PositionRange } from "../src/data/table/table.js";
-import { FragmentReader } from "../src/replication/log/fragment-reader.js";
-import { createSegmentAppender } from "../src/replication/log/segment-appender.js";
-import { deadlinePassed, refuse, reportedTogether } from "./shard/answer.js";
-import { onDurable } from "./shard/apply.js";
-import { takeWatcher } from "./shard/changes.js";
-import { armClaims, onClaimsTurn } from "./shard/claims.js";
-import { openWindow, whileStarting } from "./shard/cold-start.js";
-import { createComponents } from "./shard/components.js";
-import { onChunksRead, onCopyRequest } from "./shard/copy-source.js";
-import { armExpiry } from "./shard/deadlines.js";
-import { deliverInOrder, onNextDelivery } from "./shard/deliveries.js";
-import { alignDigests, onDigest, onDigestRequest } from "./shard/digest.js";
-import { diskFullFault } from "./shard/disk-space.js";
-import { demote, onAppended, onSharedAppended } from "./shard/flight.js";
-import { checkLogEnd, drainBuffer, onFollowTimer, onTailRecord, readAhead, rebuild, resync } from "./shard/follow.js";
-import { pollFollowers } from "./shard/follower-lag.js";
-import { proveFreshness, resumeReads } from "./shard/freshness.js";
-import { adjustIndexes, armIndexing } from "./shard/indexes.js";
-import { checkQueues } from "./shard/invariants.js";
-import type { ReadJob, Slot } from "./shard/jobs.js";
-import { noteAccess } from "./shard/key-sample.js";
-import { listenerOf } from "./shard/listener.js";
-import { afterLoad, forRelief, forReplication, onLoaded } from "./shard/loading.js";
-import { lockViewOf } from "./shard/lock-report.js";
-import { armLocks, loadLocks } from "./shard/locks.js";
-import { armOwnedRows } from "./shard/owned-rows.js";
-import { onOpenRecord, onOpenTimer, onPeersChanged, promote } from "./shard/promote.js";
-import { schedulePulls, wakeSlices } from "./shard/pull.js";
-import { onFreshRequest, onResume, onSlice, readerOf, takeRead } from "./shard/read.js";
-import { isSuperseded, nextBuffered } from "./shard/record-buffer.js";
-import { recordsPlan } from "./shard/record-plan.js";
-import { armRecount, startRecount } from "./shard/recount.js";
-import { onRepairRequest, reportRepair } from "./shard/repair.js";
-import { onAnswered, onAppenderMessage, onCommitted, onLogRead, onWoke } from "./shard/replies.js";
-import { emptyWindow } from "./shard/request-window.js";
-import { answerPhase } from "./shard/reservations.js";
-import { onSplitCount, prepare, splitCountPlan } from "./shard/reshape.js";
-import { startScrub } from "./shard/scrub.js";
-import { onPullRequest, onWindowRequest, sourcePlan } from "./shard/sparse-source.js";
-import type { Assignment, ShardConfig, ShardMessage, ShardState, ShardWiring } from "./shard/state.js";
-import { incident, positionOf, publishStatus } from "./shard/status.js";
-import { createShardTickets } from "./shard/tickets.js";
-import { armTtlScan } from "./shard/ttl.js";
-import { dropPairedRequest, onOwnDigest, wantComparison } from "./shard/verify.js";
-import { pump, takeWrite } from "./shard/write.js";
+import { FragmentReader, type ReadStep } from "../src/replication/log/fragment-reader.js";
+import {
+  acceptRepair,
+  checksOwner,
+  isComparisonSlow,
+  onDigestComputed,
+  onDigestRequest,
+  reportRepair,
+  wantComparison,
+} from "./shard/checks/index.js";
+import { openWindow, type Starting, whileStarting } from "./shard/cold-start.js";
+import { copiesOwner, onChunksRead, onTransferRequest, schedulePulls } from "./shard/copies/index.js";
+import { deadlinePassed, refuse, refuseAll, reportedTogether } from "./shard/core/answer.js";
+import { onLoaded } from "./shard/core/loading.js";
+import {
+  type AskPurpose,
+  type CommitPurpose,
+  createShardTickets,
+  type ReadJob,
+  type ReadPurpose,
+  type ShardMessage,
+  type Timer,
+  wake,
+} from "./shard/core/messages.js";
+import type { Owner, ReplyHandler } from "./shard/core/owner.js";
+import { type BackgroundJob, nothingScheduled, runJob, scheduleJobs } from "./shard/core/scheduler.js";
+import { incident, publishStatus, type ShardConfig, type ShardWiring } from "./shard/core/shard.js";
+import { expireWatchers, feedOwner, hasWatchers, takeWatcher } from "./shard/feed/index.js";
+import { claimsJob, indexesOwner, indexingJob } from "./shard/indexes/index.js";
+import { armLocks, isQuiet, loadLocks, locksOwner } from "./shard/locks/index.js";
+import { emptyWindow, logOwner, noteStamp, pollFollowers, promise } from "./shard/log/index.js";
+import {
+  blockedScans,
+  checkScans,
+  expireFreshness,
+  expireReads,
+  hasOpenReads,
+  noteIndexedWrites,
+  onFreshRequest,
+  proveFreshness,
+  queuedReads,
+  readAtOnce,
+  readsOwner,
+  refuseBlockedScans,
+  takeLackingReads,
+  takeRead,
+  wakeReads,
+} from "./shard/reads/index.js";
+import {
+  apply,
+  onAppendMessage,
+  onRecordOverdue,
+  readAhead,
+  replicationOwner,
+  resync,
+  routineRecord,
+} from "./shard/replication/index.js";
+import { reshapeOwner } from "./shard/reshape/index.js";
+import type { Slot, TableRef } from "./shard/services/index.js";
+import { lockedRows, positionOf, reportStatus } from "./shard/status.js";
+import { shardTuning } from "./shard/tuning.js";
+import { expiryJob, recountJob, upkeepOwner, usageJob } from "./shard/upkeep/index.js";
+import {
+  armReservations,
+  expireWrites,
+  positionsOf,
+  pump,
+  queuedWrites,
+  takeLackingWrites,
+  takeWrite,
+  writesMayWait,
+  writesOwner,
+} from "./shard/writes/index.js";
+
+/** In the order in which they react to a change of range or role. */
+const owners: readonly Owner<ShardState>[] = [
+  logOwner,
+  readsOwner,
+  checksOwner,
+  upkeepOwner,
+  indexesOwner,
+  locksOwner,
+  reshapeOwner,
+  copiesOwner,
+  feedOwner,
+  writesOwner,
+  replicationOwner,
+];
+
+interface ShardState extends Starting {
+  stepAtMs: number;
+  /** True until the shard has started, during a step, and after a step has thrown. */
+  stepping: boolean;
+  expiryArmed: boolean;
+}
+
+export interface ShardActor extends Actor<ShardMessage> {
+  readonly port: ShardPort;
+}
+
+/**
+ * What the node calls in its own step, because a message would double the cost. `read` and `deliver` return undefined
+ * if the message must be sent after all.
+ */
+export interface ShardPort {
+  read(op: Extract<Op, { op: "get" }>, nowMs: number, seenMs: number): OpResult | undefined;
+  deliver(record: LogRecord, nowMs: number): Effects | undefined;
+  lockedRows(nowMs: number): readonly HeldRow[];
+  /** Whether the replica is primary and has no locks; with `table`, none that involve that table. */
+  isQuiet(nowMs: number, table?: TableRef): boolean;
+}
 
 /** Opens the stored replica. If there is none, creates an empty one from `prefix` and `range`. */
 export function createShard(
@@ -66,52 +143,80 @@ export function createShard(
   wiring: ShardWiring,
   prefix: number,
   range: PositionRange,
-): Actor<ShardMessage> {
+): ShardActor {
   const kept = wiring.store.get(metadataKey(config.fragment));
   const found = kept === undefined ? undefined : decodeReplicaMetadata(config.fragment, kept);
+  const state = createState(config, wiring, found ?? emptyReplica(config.fragment, prefix, range));
+  if (kept !== undefined && found === undefined) {
+    state.replica.copying = true;
+    const note = `the metadata of fragment ${config.fragment} on ${config.node} is corrupt; the replica will be copied again`;
+    incident(state, "storeCorrupt", "noticed", note);
+  }
+  openWindow(state);
+  loadLocks(state, state.replica.range);
+  return {
+    mailboxLimit: limits.mailbox,
+    step: (message, context) => step(state, message, context),
+    port: {
+      read: (op, nowMs, seenMs) => readInNodeStep(state, op, nowMs, seenMs),
+      deliver: (record, nowMs) => deliverInNodeStep(state, record, nowMs),
+      lockedRows: (nowMs) => lockedRows(state, nowMs),
+      isQuiet: (nowMs, table) => isQuiet(state, nowMs, table),
+    },
+  };
+}
+
+function createState(config: ShardConfig, wiring: ShardWiring, replica: Replica): ShardState {
   const log = segmentLog(config.fragment, config.log.group, config.log.segment);
-  const tickets = wiring.tickets ?? countingTickets();
+  const core = { config, replica, log, tickets: createShardTickets(wiring.tickets ?? countingTickets()) };
   const state: ShardState = {
-    config,
+    ...core,
     wiring,
-    log,
-    tickets: createShardTickets(tickets),
-    appender: createSegmentAppender(log, config.log.segment, tickets, "append"),
     logReader: new FragmentReader(config, wiring.hash),
-    replica: found ?? emptyReplica(config.fragment, prefix, range),
     window: emptyWindow({ config, wiring }),
     assignment: { epoch: 0, primary: "", activatedLsn: 0, livePeers: [], peers: [] },
     mode: { kind: "following" },
-    promisedEpoch: config.promisedEpoch ?? 0,
-    seenEpoch: 0,
+    loads: new Map(),
+    scheduled: nothingScheduled(),
+    deferred: [],
     stepAtMs: 0,
     stepping: true,
     expiryArmed: false,
     postponed: undefined,
-    deferred: [],
-    ...createComponents(config.copyBounds),
+    events: {
+      statusChanged: () => reportStatus(state),
+      transition: (event) => owners.flatMap((owner) => owner.transition(state, event)),
+      indexed: (writes) => noteIndexedWrites(state, writes),
+    },
+    waiters: {
+      positions: () => [
+        ...queuedReads(state).flatMap(({ op }) => (op.op === "get" ? [op.position] : [])),
+        ...queuedWrites(state).flatMap(({ op }) => positionsOf(op)),
+      ],
+      scans: () => blockedScans(state),
+      reject: (why) => [
+        ...refuseAll(state, [...takeLackingReads(state), ...takeLackingWrites(state)], why),
+        ...refuseBlockedScans(state, why),
+      ],
+    },
+    ...logOwner.create(core),
+    ...locksOwner.create(),
+    ...indexesOwner.create(),
+    ...upkeepOwner.create(),
+    ...reshapeOwner.create(),
+    ...checksOwner.create(),
+    ...copiesOwner.create(core),
+    ...readsOwner.create(),
+    ...feedOwner.create(),
+    ...writesOwner.create(),
+    ...replicationOwner.create(),
   };
-  state.replication.durableSeq = state.replica.seq;
-  if (kept !== undefined && found === undefined) {
-    state.replica.copying = true;
-    incident(
-      state,
-      "storeCorrupt",
-      "noticed",
-      `the metadata of fragment ${config.fragment} on ${config.node} is corrupt; the replica will be copied again`,
-    );
-  }
-  openWindow(state, onAssign);
-  loadLocks(state, state.replica.range);
-  wiring.shared.readers.set(config.fragment, readerOf(state));
-  wiring.shared.listeners.set(config.fragment, listenerOf(state));
-  wiring.shared.holders.set(config.fragment, lockViewOf(state));
-  return { mailboxLimit: limits.mailbox, step: (message, context) => step(state, message, context) };
+  return state;
 }
 
 function step(state: ShardState, message: ShardMessage, context: Context): Effects {
   // The replica was merged into its left neighbour, and the node is about to stop this shard.
-  if (state.wiring.shared.gone.has(state.config.fragment)) return [];
+  if (state.wiring.merges.isAbsorbed(state.config.fragment)) return [];
   state.stepAtMs = context.nowMs;
   state.stepping = true;
   const effects = whileStarting(state, message) ?? dispatch(handlers, state, message, context);
@@ -124,18 +229,17 @@ function step(state: ShardState, message: ShardMessage, context: Context): Effec
       proveFreshness(state),
       schedulePulls(state),
       armExpiry(state),
-      armTtlScan(state),
-      armIndexing(state),
-      armOwnedRows(state),
+      scheduleJobs(state, jobs),
       reportUrgent(state),
       armLocks(state),
-      armClaims(state),
-      armRecount(state),
-      pollFollowers(state),
+      armReservations(state),
+      pollFollowers(state, isComparisonSlow(state)),
       state.deferred.length === 0 ? none : state.deferred.splice(0),
     ),
   );
-  checkQueues(state);
+  // Commits and aborts may use twice the limit, and the writes of a failed append may return to a full queue.
+  invariant(queuedWrites(state).length <= 4 * limits.nodeOps, "the write queue is bounded");
+  invariant(queuedReads(state).length <= limits.nodeOps, "the read queue is bounded");
   state.stepping = false;
   return all;
 }
@@ -145,111 +249,110 @@ function joined(first: Effects, ...others: readonly Effects[]): Effects {
   return others.every(({ length }) => length === 0) ? first : [first, ...others].flat();
 }
 
-function reportUrgent({ wiring, config }: ShardState): Effects {
-  const { shared } = wiring;
-  if (!shared.urgent && !shared.quotas.isUrgent) return [];
-  shared.urgent = false;
-  shared.quotas.isUrgent = false;
+function reportUrgent({ wiring: { reports, quotas }, config }: ShardState): Effects {
+  if (!reports.takeUrgent() && !quotas.isUrgent) return none;
+  quotas.isUrgent = false;
   return [{ kind: "tell", to: config.parent, message: { kind: "statusUrgent" } }];
 }
 
+// The tables are total: a message, timer or purpose without a handler does not compile.
+
+const jobs: readonly BackgroundJob<ShardState>[] = [
+  thenPump(expiryJob),
+  indexingJob,
+  usageJob,
+  claimsJob,
+  thenPump(recountJob),
+];
+
+/** For a job whose findings go into the log. */
+function thenPump(job: BackgroundJob<ShardState>): BackgroundJob<ShardState> {
+  return { ...job, run: (state, context) => [...job.run(state, context), ...pump(state, context)] };
+}
+
 const handlers: Handlers<ShardState, ShardMessage> = {
-  start: (state, _message, context) => {
-    state.replication.stampedAtMs = context.nowMs;
+  ...logOwner.messages,
+  ...indexesOwner.messages,
+  ...upkeepOwner.messages,
+  ...reshapeOwner.messages,
+  ...checksOwner.messages,
+  ...readsOwner.messages,
+  ...writesOwner.messages,
+  ...replicationOwner.messages,
+  start(state) {
+    noteStamp(state);
     publishStatus(state);
-    return [];
-  },
-  assign: (state, { assignment }, context) => onAssign(state, assignment, context),
-  exec: (state, message, context) => onExec(state, message, context),
-  record: (state, { record }, context) => deliverInOrder(state, record, context, (now) => onRecord(state, record, now)),
-  logShaken: (state, _message, context) => deliverInOrder(state, undefined, context, () => onLogShaken(state)),
-  resubscribed: (state, _message, context) => deliverInOrder(state, undefined, context, () => checkLogEnd(state)),
-  nextDelivery: (state, _message, context) => onNextDelivery(state, context),
-  loaded: onLoaded,
-  peer: (state, message, context) => onPeer(state, message, context),
-  checkpoint: (state, _message, context) => onCheckpoint(state, context),
-  // A serving primary knows all of its records. Its checkpoint gives the log a readable end again.
-  sharedUndecodable: (state, _message, context) =>
-    state.mode.kind === "serving" ? onCheckpoint(state, context) : onLogShaken(state),
-  recount: (state) => {
-    if (state.mode.kind === "serving") startRecount(state);
     return none;
   },
-  rebuild,
-  scrubLog: (state) => startScrub(state),
+  exec: onExec,
+  peer: onPeer,
   verify: (state, _message, context) => [...wantComparison(state), ...pump(state, context)],
-  survey: (state, _message, context) =>
-    afterLoad(state, splitCountPlan(state), forRelief, context, () => onSplitCount(state)),
-  neighbour: (state, _message, context) => onNeighbour(state, context),
-  slice: (state, { id }, context) => onSlice(state, id, context),
-  held: (state, _message, context) => {
-    const records = nextBuffered(state);
-    return afterLoad(state, recordsPlan(state, records), forReplication, context, () =>
-      onDrainBuffer(state, records.length),
-    );
-  },
-  pump: (state, _message, context) => pump(state, context),
-  pulled: (state, _message, context) => [...resumeReads(state), ...wakeSlices(state), ...pump(state, context)],
-  claimsTurn: (state) => onClaimsTurn(state),
-  resume: (state, _message, context) => onResume(state, context),
-  durable: (state, { seq }) => onDurable(state, seq),
-  appended: (state, message, context) => onAppenderMessage(state, message, context),
-  sharedAppended: onSharedAppended,
+  pulled: (state, _message, context) => [...wakeReads(state), ...pump(state, context)],
+  loaded: onLoaded,
   logRead: (state, { ticket, outcome }, context) =>
     onLogRead(state, ticket, state.logReader.onRead(ticket, outcome), context),
   sharedFound: (state, found, context) => onLogRead(state, found.query.ticket, state.logReader.onFound(found), context),
-  answered: (state, message, context) => onAnswered(state, message.ticket, message.outcome, context),
-  committed: (state, message, context) =>
-    message.fault === undefined ? onCommitted(state, message.ticket, context) : [],
-  woke: (state, message, context) => onWoke(state, message.name, context),
-  versionsSurveyed: () => [],
-  streamRead: () => [],
-  followed: () => [],
-  followNews: () => [],
-  computed: (state, message) =>
-    onChunksRead(state, message) ?? (onDigest(state, message.ticket, message.outcome) ? onOwnDigest(state) : []),
-  childFailed: () => [],
+  answered(state, { ticket, outcome }, context) {
+    const purpose = state.tickets.asks.redeem(ticket);
+    return purpose === undefined ? none : answers[purpose](state, ticket, outcome, context);
+  },
+  committed(state, { ticket, fault }, context) {
+    const purpose = fault === undefined ? state.tickets.commits.redeem(ticket) : undefined;
+    return purpose === undefined ? none : commits[purpose](state, ticket, context);
+  },
+  woke(state, { name }, context) {
+    if (isTimer(name)) return timers[name](state, context);
+    const job = jobs.find((one) => one.name === name);
+    return job === undefined ? none : runJob(state, job, context);
+  },
+  computed: (state, message) => onChunksRead(state, message) ?? onDigestComputed(state, message),
+  versionsSurveyed: () => none,
+  streamRead: () => none,
+  followed: () => none,
+  followNews: () => none,
+  childFailed: () => none,
 };
 
-function onCheckpoint(state: ShardState, context: Context): Effects {
-  state.appends.wantCheckpoint = true;
-  return pump(state, context);
+const timers: Record<Timer, (state: ShardState, context: Context) => Effects> = {
+  ...locksOwner.timers,
+  ...checksOwner.timers,
+  ...copiesOwner.timers,
+  ...readsOwner.timers,
+  ...feedOwner.timers,
+  ...writesOwner.timers,
+  ...replicationOwner.timers,
+  expiry: onExpiry,
+};
+
+const logReads: Record<ReadPurpose, ReplyHandler<ShardState, ReadOutcome>> = {
+  ...feedOwner.logReads,
+  ...replicationOwner.logReads,
+};
+
+const answers: Record<AskPurpose, ReplyHandler<ShardState, AskOutcome>> = {
+  ...logOwner.answers,
+  ...indexesOwner.answers,
+  ...checksOwner.answers,
+  ...copiesOwner.answers,
+  ...readsOwner.answers,
+  ...replicationOwner.answers,
+};
+
+const commits: Record<CommitPurpose, (state: ShardState, ticket: Ticket, context: Context) => Effects> = {
+  ...indexesOwner.commits,
+  ...replicationOwner.commits,
+};
+
+function isTimer(name: string): name is Timer {
+  return name in timers;
 }
 
-/** Applies a ledger change: a new epoch promotes this replica, or demotes it if another node is primary. */
-function onAssign(state: ShardState, assignment: Assignment, context: Context): Effects {
-  const { table = state.config.table } = assignment;
-  if (table !== state.config.table) state.config = { ...state.config, table };
-  alignDigests(state, assignment);
-  const { indexes, epoch } = state.assignment;
-  const mayDiffer = assignment.indexes !== indexes || (epoch === 0 && state.replica.indexes.length > 0);
-  const adjusted = mayDiffer ? adjustIndexes(state) : none;
-  return [...adjusted, ...dropPairedRequest(state, assignment), ...applyRole(state, assignment, context)];
-}
-
-function applyRole(state: ShardState, assignment: Assignment, context: Context): Effects {
-  const before = state.assignment;
-  state.assignment = assignment;
-  if (assignment.reshaped === true && state.replica.lsn === 0) state.replica.copying = true;
-  const mine = assignment.primary === state.config.node;
-  const isPrimary = state.mode.kind === "serving" || state.mode.kind === "opening";
-  if (mine && (!isPrimary || assignment.epoch > before.epoch)) return promote(state);
-  if (!mine && isPrimary) return demote(state);
-  if (!mine && before.epoch === 0) return resync(state);
-  if (state.mode.kind === "opening") return onPeersChanged(state, state.mode, context);
-  // The new primary's first record was delivered before this replica subscribed, and no other may follow for a long
-  // time.
-  if (state.mode.kind === "following" && assignment.activatedLsn > state.replica.lsn) return resync(state);
-  publishStatus(state);
-  return [...prepare(state), ...pump(state, context)];
-}
-
-/** Resumes a merge that was waiting for the local right neighbour to stop accepting records. */
-function onNeighbour(state: ShardState, context: Context): Effects {
-  const { mode } = state;
-  if (mode.kind === "serving") return pump(state, context);
-  if (mode.kind === "opening") return onOpenTimer(state, mode, context);
-  return mode.kind === "behind" ? onFollowTimer(state, mode) : [];
+function onLogRead(state: ShardState, ticket: Ticket, outcome: ReadStep, context: Context): Effects {
+  if (outcome.kind === "more") return outcome.effects;
+  const purpose = state.tickets.reads.redeem(ticket);
+  // The appender matches replies to its own requests.
+  if (purpose === undefined) return onAppendMessage(state, { kind: "logRead", ticket, outcome }, context);
+  return logReads[purpose](state, ticket, outcome, context);
 }
 
 function onExec(state: ShardState, message: Extract<ShardMessage, { kind: "exec" }>, context: Context): Effects {
@@ -258,19 +361,19 @@ function onExec(state: ShardState, message: Extract<ShardMessage, { kind: "exec"
   const mine = state.assignment.primary === state.config.node;
   for (let at = 0; at < ops.length; at++) {
     const op = ops[at] as Op;
-    if (mine) noteAccess(state, op, context.nowMs);
+    if (mine) state.wiring.load.noteAccess(state.config.fragment, op, context.nowMs);
     const slot: Slot = { job, part, index: places[at] ?? at };
     for (const effect of take(state, op, slot, { deadlineAtMs, seenMs }, context)) effects.push(effect);
   }
   // After a costly scan, the writes get their own step.
-  if (state.writes.length > 0 && ops.some((op) => isPausedScan(state, op, context)))
+  if (queuedWrites(state).length > 0 && ops.some((op) => isPausedScan(state, op, context)))
     effects.push({ kind: "tell", to: state.config.self, message: { kind: "pump" } });
   else for (const effect of pump(state, context)) effects.push(effect);
   return effects;
 }
 
 function isPausedScan({ wiring, config }: ShardState, { op }: Op, { nowMs }: Context): boolean {
-  return (op === "scan" || op === "aggregate") && wiring.shared.pacers.scans.pauseMs(config.table.name, nowMs) > 0;
+  return (op === "scan" || op === "aggregate") && wiring.turns.pacers.scans.pauseMs(config.table.name, nowMs) > 0;
 }
 
 function take(
@@ -282,13 +385,8 @@ function take(
 ): Effects {
   if (deadlineAtMs <= context.nowMs) return [refuse(state, slot, deadlinePassed())];
   switch (op.op) {
-    case "write": {
-      const answered = op.phase && answerPhase(state, slot, op.phase, op.steps, context);
-      if (answered !== undefined) return answered;
-      const full = diskFullFault(state, op);
-      if (full !== undefined) return [refuse(state, slot, full)];
-      return takeWrite(state, { slot, op, deadlineAtMs, bytes: writeBytes(op) }, context);
-    }
+    case "write":
+      return takeWrite(state, slot, op, deadlineAtMs, context);
     case "changes":
       return takeWatcher(state, slot, op, context);
     case "get":
@@ -298,46 +396,24 @@ function take(
   }
 }
 
-function writeBytes(op: Extract<Op, { op: "write" }>): number {
-  return op.steps.reduce((sum, step) => sum + step.document.length + step.position.length + 32, 64);
+/** Checks deadlines periodically while any request is waiting. */
+function armExpiry(state: ShardState): Effects {
+  if (state.expiryArmed) return none;
+  state.expiryArmed =
+    hasOpenReads(state) || hasWatchers(state) || (queuedWrites(state).length > 0 && writesMayWait(state));
+  return state.expiryArmed ? [wake("expiry", shardTuning.reads.expiryMs)] : none;
 }
 
-/**
- * Delivery of a primary's own record proves that it is stored, even if the acknowledgement was lost. It is applied at
- * once so that strong reads do not lag behind followers. A serving primary ignores other writers' records until its own
- * append is rejected; an opening primary applies them.
- */
-function onRecord(
-  state: ShardState,
-  record: Extract<ShardMessage, { kind: "record" }>["record"],
-  context: Context,
-): Effects {
-  if (state.mode.kind !== "serving" && state.mode.kind !== "opening")
-    return isSuperseded(state, record) ? none : onTailRecord(state, record);
-  const progress = record.isShared === true ? undefined : state.appender.seen(record);
-  if (progress?.result !== undefined) return [...progress.effects, ...onAppended(state, progress.result, context)];
-  return state.mode.kind === "opening" ? onOpenRecord(state, state.mode, record, context) : [];
-}
-
-/** Only followers apply buffered records. A replica that has been promoted reads the log instead. */
-function onDrainBuffer(state: ShardState, maxCount: number): Effects {
-  const { mode } = state;
-  state.replication.isDraining = false;
-  return mode.kind === "behind" && mode.copy === undefined && mode.attach === undefined
-    ? drainBuffer(state, mode, maxCount)
-    : [];
-}
-
-function onLogShaken(state: ShardState): Effects {
-  switch (state.mode.kind) {
-    case "serving":
-    case "opening":
-      return state.appends.flight === undefined ? promote(state) : [];
-    case "following":
-      return resync(state);
-    case "behind":
-      return [];
-  }
+function onExpiry(state: ShardState, { nowMs }: Context): Effects {
+  state.expiryArmed = false;
+  const overdueLsn = expireFreshness(state, nowMs);
+  return [
+    ...(overdueLsn === undefined ? none : onRecordOverdue(state, overdueLsn)),
+    ...expireReads(state, nowMs),
+    ...expireWatchers(state, nowMs),
+    ...(writesMayWait(state) ? expireWrites(state, nowMs) : none),
+    ...checkScans(state, nowMs),
+  ];
 }
 
 function onPeer(
@@ -346,34 +422,62 @@ function onPeer(
   context: Context,
 ): Effects {
   switch (request.kind) {
-    case "window":
-      return afterLoad(state, sourcePlan(state, request), forReplication, context, () =>
-        onWindowRequest(state, request, from),
-      );
-    case "pull":
-      return afterLoad(state, sourcePlan(state, request), forReplication, context, () =>
-        onPullRequest(state, request, from),
-      );
+    case "position":
+      promise(state, request.epoch);
+      return [replyPosition(state, from)];
+    case "fresh":
+      return onFreshRequest(state, from);
     case "digest":
       return [...onDigestRequest(state, request, from), ...readAhead(state, request.lsn)];
     case "mend":
-      return [{ kind: "reply", to: from, body: positionAnswer(state) }, ...onRepairRequest(state, request)];
-    case "fresh":
-      return onFreshRequest(state, from, context);
+      return [replyPosition(state, from), ...(acceptRepair(state, request) ? resync(state) : none)];
     // Answered by the node, for all of its shards.
     case "hot":
     case "queries":
     case "held":
     case "pause":
-      return [];
-    case "position":
-      state.promisedEpoch = Math.max(state.promisedEpoch, request.epoch);
-      return [{ kind: "reply", to: from, body: positionAnswer(state) }];
+      return none;
     default:
-      return onCopyRequest(state, request, from);
+      return onTransferRequest(state, request, from, context);
   }
 }
 
-function positionAnswer({ replica, wiring }: ShardState): PeerAnswer {
-  return { position: positionOf(replica, wiring.shared.cpuUse) };
+function replyPosition({ replica, wiring }: ShardState, to: ReplyTo): Effect {
+  return { kind: "reply", to, body: { position: positionOf(replica, wiring.load.cpuUse) } satisfies PeerAnswer };
+}
+
+/** False for a shard that has not started, threw during a step or was merged away. */
+function isBetweenSteps({ stepping, wiring, config }: ShardState): boolean {
+  return !stepping && !wiring.merges.isAbsorbed(config.fragment);
+}
+
+function readInNodeStep(
+  state: ShardState,
+  op: Extract<Op, { op: "get" }>,
+  nowMs: number,
+  seenMs: number,
+): OpResult | undefined {
+  const { config, assignment, wiring } = state;
+  const result = isBetweenSteps(state) ? readAtOnce(state, op, nowMs, seenMs) : undefined;
+  if (result !== undefined && assignment.primary === config.node) wiring.load.noteAccess(config.fragment, op, nowMs);
+  return result;
+}
+
+function deliverInNodeStep(state: ShardState, log: LogRecord, nowMs: number): Effects | undefined {
+  const record = isBetweenSteps(state) ? routineRecord(state, log) : undefined;
+  if (record === undefined) return undefined;
+  if (record === "known") return none;
+  state.stepAtMs = nowMs;
+  state.stepping = true;
+  try {
+    const effects = apply(state, record, log.seq);
+    state.stepping = false;
+    return effects;
+  } catch (error) {
+    const { self, parent } = state.config;
+    return [
+      { kind: "stop", id: self },
+      { kind: "tell", to: parent, message: childFailed(self, error) },
+    ];
+  }
 }

@@ -16,7 +16,7 @@ import type { Op } from "../../src/data/query/exec.js";
 import type { ConfiguredCapacity } from "../../src/prediction/load/capacity-limit.js";
 import { kindOf } from "../../src/prediction/load/kinds.js";
 import { estimatedWork } from "../../src/prediction/load/work.js";
-import { deadlinePassed } from "../shard/answer.js";
+import { deadlinePassed } from "../shard/core/answer.js";
 import { dispatchPart, onDone } from "./jobs.js";
 import type { AdmissionState, Job, NodeConfig, NodeState, QueuedOps } from "./state.js";
 

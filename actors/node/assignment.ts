@@ -7,7 +7,7 @@ import { logLocationOf } from "../../src/control/ledger/log-moves.js";
 import type { MovePhase } from "../../src/control/ledger/move.js";
 import type { ClusterView, FragmentView, NodeView } from "../../src/control/ledger/view.js";
 import { replicaSetId } from "../../src/replication/log/replica-set.js";
-import type { Assignment } from "../shard/state.js";
+import type { Assignment } from "../shard/core/messages.js";
 import type { NodeState } from "./state.js";
 
 const sparsePhases: ReadonlySet<MovePhase> = new Set(["copying", "handingOver", "pulling"]);

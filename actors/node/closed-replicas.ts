@@ -8,8 +8,9 @@ import type { Effects } from "../../src/base/kernel/effect.js";
 import type { FragmentId } from "../../src/base/names/subjects.js";
 import { emptyReplica } from "../../src/data/fragment/replica.js";
 import { readReplica } from "../../src/data/fragment/reshape.js";
-import { replicaClosed } from "../shard/answer.js";
-import { positionOf, reportIncident } from "../shard/status.js";
+import { replicaClosed } from "../shard/core/answer.js";
+import { releaseShard } from "../shard/services/index.js";
+import { positionOf } from "../shard/status.js";
 import { failPartsOf } from "./jobs.js";
 import { abortScrub } from "./scrub.js";
 import type { NodeState, ShardSlot } from "./state.js";
@@ -29,7 +30,7 @@ export function closeReplica(state: NodeState, actor: string, error: string, now
   unregisterShard(state, fragment);
   const note = `fragment ${fragment} was closed on ${node}: ${causeOf(error)}`;
   const kind = { what: "replicaRebuilt", subtype: "replicaClosed", outcome: "noticed" } as const;
-  reportIncident(state.shared, { ...kind, node, fragments: [fragment], note });
+  state.services.reports.addIncident({ ...kind, node, fragments: [fragment], note });
   const afterMs = Math.min(maxBackoffMs, firstBackoffMs * 2 ** (slot.failures - 1));
   return [
     { kind: "stop", id: actor },
@@ -58,37 +59,18 @@ function causeOf(error: string): string {
 
 /** Removes everything through which the node reaches into a shard's state. */
 export function unregisterShard(state: NodeState, fragment: FragmentId): void {
-  const { shared } = state;
+  const slot = state.shards.get(fragment);
+  if (slot !== undefined) slot.port = undefined;
   abortVerify(state, fragment);
   abortScrub(state, fragment);
-  shared.assignedEpochs.delete(fragment);
-  shared.readers.delete(fragment);
-  shared.listeners.delete(fragment);
-  shared.holders.delete(fragment);
-  shared.advanced.delete(fragment);
-  shared.keys.delete(fragment);
-  shared.mixes.delete(fragment);
-  shared.owned.delete(fragment);
-  shared.scans.remove(`shard/${fragment}`);
-  for (const [prefix, searcher] of shared.strays) if (searcher === fragment) shared.strays.set(prefix, 0);
+  releaseShard(state.services, fragment, `shard/${fragment}`);
 }
 
 /** Reports the replica as faulted. Repeat this for each new assignment: the leader ignores statuses of older epochs. */
-export function reportClosed({ shared }: NodeState, { fragment, assignment }: ShardSlot): Effects {
-  const { lsn = 0, durableSeq = 0, rows = 0, bytes = 0, sparse = false } = shared.statuses.get(fragment) ?? {};
+export function reportClosed({ services: { reports } }: NodeState, { fragment, assignment }: ShardSlot): Effects {
+  const { lsn = 0, durableSeq = 0, rows = 0, bytes = 0, sparse = false } = reports.statuses.get(fragment) ?? {};
   const { epoch } = assignment;
-  shared.statuses.set(fragment, {
-    fragment,
-    state: "faulted",
-    epoch,
-    lsn,
-    markerLsn: 0,
-    durableSeq,
-    rows,
-    bytes,
-    sparse,
-  });
-  shared.changed.add(fragment);
+  reports.amend({ fragment, state: "faulted", epoch, lsn, markerLsn: 0, durableSeq, rows, bytes, sparse });
   return [{ kind: "tell", to: "node", message: { kind: "statusUrgent" } }];
 }
 

@@ -7,8 +7,8 @@ import type { Context } from "../../src/base/kernel/context.js";
 import { type Fault, fault, type Result } from "../../src/base/kernel/fault.js";
 import type { FragmentOps, Op, OpResult } from "../../src/data/query/exec.js";
 import { tenantAt } from "../../src/data/table/tenant.js";
-import { noLease } from "../shard/answer.js";
-import type { Done } from "../shard/jobs.js";
+import { noLease } from "../shard/core/answer.js";
+import type { Done } from "../shard/core/messages.js";
 import type { Job, NodeState } from "./state.js";
 
 export interface Restricted {
@@ -53,7 +53,7 @@ function restrictorOf(
   if (table === undefined || view === undefined)
     return denyAll(fault("WRONG_FRAGMENT", `fragment ${fragment} is not on ${state.config.id} yet`));
   // A revocation waits only for the nodes that hold a lease.
-  if (nowMs >= (state.shared.leaseUntilMs[0] ?? 0)) return denyAll(noLease());
+  if (nowMs >= state.services.leases.untilMs(0)) return denyAll(noLease());
   const invalid = validityFault(credential, view, wallMs);
   return invalid === undefined ? (op) => restrictOp(credential, table, op) : denyAll(invalid);
 }
@@ -70,7 +70,7 @@ export function recheckRead(
   if (part?.credential === undefined || result.op === "write" || result.op === "fault") return result;
   const credential = credentialOf(part.credential);
   const view = state.partitions[0]?.tail.view;
-  const invalid = credential && view && validityFault(credential, view, nowMs + state.shared.wallOffsetMs);
+  const invalid = credential && view && validityFault(credential, view, state.services.clock.wallMs(nowMs));
   if (invalid !== undefined) return { op: "fault", fault: invalid };
   const table = state.shards.get(part.fragment)?.table;
   if (result.op !== "changes" || table === undefined) return result;

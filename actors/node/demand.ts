@@ -18,11 +18,11 @@ const unbounded = new Uint8Array(0);
 export function createDemandReporter(): (state: MixState, cells: readonly CountedCell[], spanMs: number) => void {
   let tracked = new Map<FragmentId, Tracked>();
   return (state, cells, spanMs) => {
-    const { statuses, changed } = state.shared;
+    const { reports } = state.services;
     const byFragment = cellsByFragment(cells);
     const previous = tracked;
     tracked = new Map();
-    for (const [fragment, status] of statuses) {
+    for (const [fragment, status] of reports.statuses) {
       const view = localPrimary(state, fragment);
       if (view === undefined || status.state !== "serving") continue;
       const { epoch, to = unbounded } = view;
@@ -30,15 +30,14 @@ export function createDemandReporter(): (state: MixState, cells: readonly Counte
       // The counts of an interval with a handover, split or merge do not describe the fragment as it is now.
       if (known?.epoch !== epoch || compareBytes(known.to, to) !== 0) {
         tracked.set(fragment, { epoch, to, meter: new DemandMeter() });
-        statuses.set(fragment, { ...status, demand: undefined });
+        reports.amend({ ...status, demand: undefined }, false);
         continue;
       }
       tracked.set(fragment, known);
       const demand = known.meter.note(byFragment.get(fragment) ?? [], spanMs, readableReplicas(state, view));
       const isNews = (earlier: Demand): boolean => known.meter.isSettling() || demandDiffers(earlier, demand);
       if (status.demand === undefined ? !known.meter.isReady() : !isNews(status.demand)) continue;
-      statuses.set(fragment, { ...status, demand: { ...demand, to } });
-      changed.add(fragment);
+      reports.amend({ ...status, demand: { ...demand, to } });
     }
   };
 }

@@ -1,4 +1,4 @@
-// Schedules the disk reads of a node's shards (`shard/loading.ts`). Work on cached data never passes through here.
+// Schedules the disk reads of a node's shards (`shard/core/loading.ts`). Work on cached data never passes through here.
 // - Each lane has its own queue and limit of running reads, so none can starve another.
 // - Within a lane, client groups and their tenants or tables take turns.
 // - Every load is answered once. An operation's load is rejected if its flow has queued too many or for too long,
@@ -15,7 +15,7 @@ import {
   type Ticket,
 } from "../../src/base/kernel/effect.js";
 import { type Fault, fault } from "../../src/base/kernel/fault.js";
-import type { LoadRequest } from "../shard/jobs.js";
+import type { LoadRequest } from "../shard/core/messages.js";
 import { nodeTuning } from "./tuning.js";
 
 export const diskReadsTimer = "diskReads";

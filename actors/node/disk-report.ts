@@ -14,12 +14,12 @@ import type { NodeState, PartitionState } from "./state.js";
 const partBytes = 128 * 1024;
 
 export function diskReport(state: NodeState, { stored, upload, tail }: PartitionState): DiskReport {
-  const { shared, wiring } = state;
+  const { services, wiring } = state;
   const { marks, hasCopy, isComplete } = stored;
-  const hasReplicas = shared.statuses.size > 0 || !isEmptyRange(wiring.store, metadataRange);
+  const hasReplicas = services.reports.statuses.size > 0 || !isEmptyRange(wiring.store, metadataRange);
   const part = upload && (upload.parts[upload.index] ?? emptyBytes);
   const space = spaceOf(state, tail.view.partition);
-  return { marks, hasCopy, isComplete, hasReplicas, part, rowsRead: shared.rowsRead, ...(space && { space }) };
+  return { marks, hasCopy, isComplete, hasReplicas, part, rowsRead: services.load.rowsRead, ...(space && { space }) };
 }
 
 function spaceOf(state: NodeState, partition: number): NodeSpace | undefined {
@@ -27,7 +27,7 @@ function spaceOf(state: NodeState, partition: number): NodeSpace | undefined {
   const space = store.diskSpace?.();
   if (space === undefined) return undefined;
   let [rowBytes, foreignBytes, isSettled] = [0, 0, space.isSettled];
-  for (const { fragment, bytes, transfer } of state.shared.statuses.values()) {
+  for (const { fragment, bytes, transfer } of state.services.reports.statuses.values()) {
     rowBytes += bytes;
     if (partitionOfFragment(fragment) !== partition) foreignBytes += bytes;
     isSettled &&= transfer === undefined;

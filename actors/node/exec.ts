@@ -95,8 +95,8 @@ function accessFault(state: NodeState, exec: ExecRequest, access: Access | undef
 }
 
 /** Whether the operations only take or release read locks and reservations. */
-function onlyChecks({ shared }: NodeState, { fragment, ops }: FragmentOps): boolean {
-  const locks = shared.holders.get(fragment)?.rows(0) ?? [];
+function onlyChecks({ shards }: NodeState, { fragment, ops }: FragmentOps): boolean {
+  const locks = shards.get(fragment)?.port?.lockedRows(0) ?? [];
   const writers = new Set(locks.flatMap(({ id, writes }) => (writes ? [id] : [])));
   return ops.every((op) => {
     if (op.op !== "write" || op.phase === undefined || op.steps.some(({ act }) => act !== "check")) return false;
@@ -242,7 +242,7 @@ function begin(
   };
   state.jobs.set(id, job);
   if (count > 1 && exec.parts.some(({ ops }) => ops.some(returnsDocuments)))
-    state.shared.replyRoom.set(id, limits.replyBytes);
+    state.services.gates.setReplyRoom(id, limits.replyBytes);
   state.opsUnderWay += count;
   holdFor(state, job, count);
   state.bytesUnderWay += bytes;

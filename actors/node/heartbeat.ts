@@ -16,7 +16,6 @@ import {
 import { salvageHeartbeatAnswer } from "../../src/api/protocol/heartbeat-salvage.js";
 import type { Timing } from "../../src/base/config/limits.js";
 import { protocolVersion } from "../../src/base/config/versions.js";
-import { ClusterClock } from "../../src/base/kernel/cluster-clock.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import type { AskOutcome, Effect, Effects, Ticket } from "../../src/base/kernel/effect.js";
 import { isFields } from "../../src/base/kernel/fields.js";
@@ -24,7 +23,6 @@ import { rejected } from "../../src/base/kernel/rejected.js";
 import { type FragmentId, partitionOfFragment, subjects } from "../../src/base/names/subjects.js";
 import { stallOf } from "../../src/prediction/load/disk.js";
 import { type CpuPressure, mayStall } from "../../src/prediction/load/pressure.js";
-import { reportIncident } from "../shard/status.js";
 import { diskReport, selectViewPart } from "./disk-report.js";
 import { isIdle, isWorking, maySkipHeartbeat } from "./idleness.js";
 import { mayClaimName } from "./name-owner.js";
@@ -47,11 +45,11 @@ export function beat(state: NodeState, context: Context): Effects {
   const idle = isIdle(state, context.nowMs);
   if (!idle || state.partitions.some((own) => isFullHeartbeatDue(state, own, context.nowMs)))
     state.power.readCpuLimit();
-  state.shared.cpuLimit = state.power.power.cpuLimit;
+  state.services.load.cpuLimit = state.power.power.cpuLimit;
   state.power.setObjective(state.config.latencyObjectiveMs ?? state.partitions[0]?.tail.view.latencyObjectiveMs);
   state.wasIdle = idle;
   for (const incident of state.wiring.store.takeIncidents?.() ?? [])
-    reportIncident(state.shared, { ...incident, what: "replicaRebuilt", node: state.config.id, fragments: [] });
+    state.services.reports.addIncident({ ...incident, what: "replicaRebuilt", node: state.config.id, fragments: [] });
   const effects = [nextBeat(heartbeatIntervalMs(state.config.timing, state.power.power.pressure))];
   effects.push(...discardParked(state, context));
   for (let partition = 0; partition < state.partitions.length; partition++)
@@ -92,9 +90,9 @@ export function urgentBeat(state: NodeState, context: Context): Effects {
 function beatTo(state: NodeState, partition: number, context: Context, maxInFlight: number): Effects {
   const own = state.partitions[partition];
   if (own === undefined || underWay(state, partition) >= maxInFlight || !mayClaimName(state, partition)) return [];
-  const { config, shared } = state;
-  shared.wallOffsetMs = context.wallMs - context.nowMs;
-  const clock = shared.clocks[partition];
+  const { config, services } = state;
+  services.clock.noteWallClock(context);
+  const clock = services.clock.of(partition);
   const timeMs = clock?.isSet === true ? clock.at(context.nowMs, context.wallMs) : undefined;
   const reported = reportedOf(state, own, context.nowMs);
   const sent = {
@@ -115,10 +113,10 @@ function beatTo(state: NodeState, partition: number, context: Context, maxInFlig
   own.reported = undefined;
   const all = own.reportAll;
   own.reportAll = false;
-  const report = takeStatuses(shared, partition, all, own.unreported, state.shards);
+  const report = takeStatuses(services.reports, partition, all, own.unreported, state.shards);
   const fragments = report.statuses.map(({ fragment }) => fragment);
   if (report.statuses.some(isWorking)) state.activeAtMs = context.nowMs;
-  const incidents = shared.incidents
+  const incidents = services.reports.incidents
     .filter(({ fragments: [first] }) => first === undefined || partitionOfFragment(first) === partition)
     .slice(0, incidentsPerBeat);
   const quotas = partition === 0 ? reportQuotas(state, all) : undefined;
@@ -193,26 +191,15 @@ export function onBeatAnswer(
   const logged = strict.ok ? [] : [rejected("heartbeat answer", strict.fault.message)];
   const answer = strict.ok ? strict : salvageHeartbeatAnswer(body);
   if (!answer.ok) return [...logged, ...lost(state, sent)];
-  for (const incident of sent.incidents) {
-    const at = state.shared.incidents.indexOf(incident);
-    if (at >= 0) state.shared.incidents.splice(at, 1);
-  }
-  if (answer.value.timeMs !== undefined) {
-    const clock = clockOf(state, sent.partition);
-    clock.synchronize(answer.value.timeMs, context.nowMs, sent.askedAtMs);
-    clock.pendingJumpMs = answer.value.pendingJumpMs ?? 0;
-  }
+  for (const incident of sent.incidents) state.services.reports.acknowledge(incident);
+  const { timeMs, pendingJumpMs = 0 } = answer.value;
+  if (timeMs !== undefined)
+    state.services.clock.synchronize(sent.partition, timeMs, pendingJumpMs, context.nowMs, sent.askedAtMs);
   const effects = [...logged, ...take(state, sent, answer.value, context)];
   effects.push(...(state.partitions[sent.partition]?.tail.expect(answer.value.viewSeq, context.nowMs) ?? []));
   if (maySkipHeartbeat(state, sent, context.nowMs)) effects.push(nextBeat(2 * state.config.timing.heartbeatMs));
   const isUnknownToLeader = sent.reported === undefined && answer.value.leaseMs === 0;
-  return state.shared.quotas.isUrgent || isUnknownToLeader ? [...effects, ...armUrgent(state, context)] : effects;
-}
-
-function clockOf({ shared }: NodeState, partition: number): ClusterClock {
-  const clock = shared.clocks[partition] ?? new ClusterClock();
-  shared.clocks[partition] = clock;
-  return clock;
+  return state.services.quotas.isUrgent || isUnknownToLeader ? [...effects, ...armUrgent(state, context)] : effects;
 }
 
 function lost(state: NodeState, sent: Beat): Effects {
@@ -221,8 +208,8 @@ function lost(state: NodeState, sent: Beat): Effects {
     own.answeredBy = undefined;
     own.reported = undefined;
   }
-  if (sent.quotas !== undefined) state.shared.quotas.repeat(sent.quotas.report.groups);
-  for (const fragment of sent.fragments) if (state.shared.statuses.has(fragment)) state.shared.changed.add(fragment);
+  if (sent.quotas !== undefined) state.services.quotas.repeat(sent.quotas.report.groups);
+  for (const fragment of sent.fragments) state.services.reports.sendAgain(fragment);
   return [];
 }
 
@@ -231,7 +218,7 @@ function take(state: NodeState, sent: Beat, answer: HeartbeatAnswer, context: Co
   if (own === undefined) return [];
   own.answeredBy = own.tail.view.leader;
   if (answer.leaseMs > 0 && sent.quotas !== undefined)
-    state.shared.quotas.hear(answer.quotas, sent.quotas.marks, sent.askedAtMs);
+    state.services.quotas.hear(answer.quotas, sent.quotas.marks, sent.askedAtMs);
   if (answer.leaseMs > 0) own.granted = { untilMs: sent.askedAtMs + answer.leaseMs, viewSeq: answer.viewSeq };
   own.reported = answer.leaseMs > 0 ? (sent.reported ?? own.reported) : undefined;
   for (const fragment of sent.fragments) own.unreported.delete(fragment);
@@ -251,8 +238,8 @@ function take(state: NodeState, sent: Beat, answer: HeartbeatAnswer, context: Co
 export function takeLease(state: NodeState, partition: number): void {
   const own = state.partitions[partition];
   if (own?.granted === undefined || own.tail.view.seq < own.granted.viewSeq) return;
-  const { leaseUntilMs } = state.shared;
-  leaseUntilMs[partition] = Math.max(leaseUntilMs[partition] ?? Number.NEGATIVE_INFINITY, own.granted.untilMs);
+  const { leases } = state.services;
+  leases.set(partition, Math.max(leases.untilMs(partition), own.granted.untilMs));
   own.granted = undefined;
 }
 

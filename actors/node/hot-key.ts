@@ -11,7 +11,7 @@ import { nodeTuning } from "./tuning.js";
 
 const { minSampledKeys } = nodeTuning.hotKeys;
 
-export function hotKeyOf({ shared, shards }: NodeState, cells: readonly CountedCell[]): HotKey | undefined {
+export function hotKeyOf({ services, shards }: NodeState, cells: readonly CountedCell[]): HotKey | undefined {
   const loads = new Map<FragmentId, number>();
   let total = 0;
   for (const cell of cells) {
@@ -22,9 +22,9 @@ export function hotKeyOf({ shared, shards }: NodeState, cells: readonly CountedC
     const table = shards.get(fragment)?.table.name;
     if (table === undefined || load <= total * minHotKeyShare) continue;
     // Use the key sample, which reflects a change of load much sooner than the counters of `KeyLoad.heaviest`.
-    const share = (load / total) * largestShare(shared.keys.get(fragment)?.sample() ?? []);
+    const share = (load / total) * largestShare(services.load.keys.get(fragment)?.sample() ?? []);
     if (share >= minHotKeyShare) return { table, fragment, share };
-    if (isHotTail(shards.get(fragment)?.trend?.tail, shared.mixes.get(fragment)))
+    if (isHotTail(shards.get(fragment)?.trend?.tail, services.reports.mixOf(fragment)))
       return { table, fragment, share: load / total, isTail: true };
   }
   return undefined;

@@ -15,7 +15,7 @@ export function answerHot(
   nowMs: number,
 ): Effects {
   const hot: HotKeys[] = [];
-  for (const [fragment, load] of state.shared.keys) {
+  for (const [fragment, load] of state.services.load.keys) {
     const slot = state.shards.get(fragment);
     if (slot === undefined || slot.assignment.primary !== state.config.id) continue;
     if (table !== null && (slot.table.id !== table.id || partitionOfFragment(fragment) !== table.partition)) continue;

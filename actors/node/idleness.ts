@@ -9,9 +9,9 @@ const idleAfterMs = 1000;
 const promptReplyMs = 50;
 
 export function isIdle(state: NodeState, nowMs: number): boolean {
-  const { activeAtMs, opsUnderWay, leaving, shared, partitions } = state;
-  if (nowMs - activeAtMs < idleAfterMs || opsUnderWay > 0 || leaving || shared.quotas.isActive) return false;
-  return !isSmallQuota(shared.cpuLimit) && partitions.every(({ tail }) => tail.view.moves.size === 0);
+  const { activeAtMs, opsUnderWay, leaving, services, partitions } = state;
+  if (nowMs - activeAtMs < idleAfterMs || opsUnderWay > 0 || leaving || services.quotas.isActive) return false;
+  return !isSmallQuota(services.load.cpuLimit) && partitions.every(({ tail }) => tail.view.moves.size === 0);
 }
 
 /** Whether the replica is doing work that no request has started. */

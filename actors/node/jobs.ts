@@ -11,12 +11,13 @@ import { addAnyCopy, addTo } from "../../src/prediction/load/counter.js";
 import { isForAnyCopy, kindOf, opReplyBytes, opRequestBytes } from "../../src/prediction/load/kinds.js";
 import { endingOf, noteIn } from "../../src/prediction/load/tally.js";
 import { requestWork, returnedRows } from "../../src/prediction/load/work.js";
-import { replicaClosed } from "../shard/answer.js";
-import type { Done, Slot } from "../shard/jobs.js";
-import type { Reader } from "../shard/state.js";
+import { replicaClosed } from "../shard/core/answer.js";
+import type { Done } from "../shard/core/messages.js";
+import type { Slot } from "../shard/services/index.js";
+import type { ShardPort } from "../shard.js";
 import { recheckRead } from "./credentials.js";
 import { expedite } from "./expedite.js";
-import type { Job, NodeState } from "./state.js";
+import type { Job, NodeState, ShardSlot } from "./state.js";
 import { noteWrittenKeys } from "./tails.js";
 
 export function holdFor({ opsOfUsers }: NodeState, { user }: Job, count: number): void {
@@ -49,7 +50,7 @@ export function dispatchPart(
     );
   }
   state.warmer.note(ops, places);
-  const left = readNow(state, job, part, ops, places, nowMs);
+  const left = readNow(slot, job, part, ops, places, nowMs);
   const expedited = slot.assignment.primary === state.config.id ? none : expedite(state, nowMs);
   if (left.length === 0)
     return job.missing === 0 && state.jobs.has(id) ? finish(state, id, job, nowMs).concat(expedited) : expedited;
@@ -66,20 +67,19 @@ function isInOrder(places: readonly number[]): boolean {
   return places.every((place, at) => place === at);
 }
 
-/** Executes the gets that need not wait (`Reader`), and returns the indexes of the other operations. */
+/** Executes the gets that need not wait, and returns the indexes of the other operations. */
 function readNow(
-  { shared }: NodeState,
+  { port }: ShardSlot,
   job: Job,
   part: number,
-  { fragment, ops }: FragmentOps,
+  { ops }: FragmentOps,
   places: readonly number[],
   nowMs: number,
 ): readonly number[] {
-  const read = shared.readers.get(fragment);
   const left: number[] = [];
   for (const index of places) {
     const op = ops[index];
-    const result = op?.op === "get" && read !== undefined ? tryRead(read, op, nowMs, job.seenMs) : undefined;
+    const result = op?.op === "get" && port !== undefined ? tryRead(port, op, nowMs, job.seenMs) : undefined;
     if (result === undefined) left.push(index);
     else settle(job, { part, index }, result, nowMs);
   }
@@ -87,9 +87,14 @@ function readNow(
 }
 
 /** A read that throws is repeated in the shard's own step, where the error closes only that replica. */
-function tryRead(read: Reader, op: Parameters<Reader>[0], nowMs: number, seenMs: number): OpResult | undefined {
+function tryRead(
+  port: ShardPort,
+  op: Parameters<ShardPort["read"]>[0],
+  nowMs: number,
+  seenMs: number,
+): OpResult | undefined {
   try {
-    return read(op, nowMs, seenMs);
+    return port.read(op, nowMs, seenMs);
   } catch {
     return undefined;
   }
@@ -135,7 +140,7 @@ function count({ cells, recorders }: Job, part: number, op: Op, result: OpResult
 /** Replies to a completed batch. Without `nowMs`, no latency is recorded and no cluster time is reported. */
 export function finish(state: NodeState, id: number, job: Job, nowMs?: number): Effects {
   state.jobs.delete(id);
-  state.shared.replyRoom.delete(id);
+  state.services.gates.setReplyRoom(id, undefined);
   state.opsUnderWay -= job.count;
   holdFor(state, job, -job.count);
   state.bytesUnderWay -= job.bytes;
@@ -161,11 +166,9 @@ function isRowRequest({ parts }: Job): boolean {
 /**
  * The cluster time of each control partition. The requester passes it on to other nodes, whose clocks may be behind.
  */
-function timesAt({ shared: { clocks, wallOffsetMs } }: NodeState, nowMs: number | undefined): { timesMs?: number[] } {
-  if (nowMs === undefined || clocks.length === 0) return {};
-  const timesMs: number[] = [];
-  for (const clock of clocks) timesMs.push(clock?.isSet === true ? clock.at(nowMs, nowMs + wallOffsetMs) : 0);
-  return { timesMs };
+function timesAt({ services }: NodeState, nowMs: number | undefined): { timesMs?: number[] } {
+  const timesMs = nowMs === undefined ? [] : services.clock.timesMs(nowMs);
+  return timesMs.length === 0 ? {} : { timesMs };
 }
 
 function internal(): OpResult {

@@ -1,13 +1,12 @@
 // Lists the oldest row locks of this node's primaries.
 
-import { type HeldRow, maxReportedLocks, type PeerAnswer } from "../../src/api/protocol/peer.js";
+import { maxReportedLocks, type PeerAnswer } from "../../src/api/protocol/peer.js";
 import { linesThatFit } from "../../src/api/protocol/reply-page.js";
 import type { Effects, ReplyTo } from "../../src/base/kernel/effect.js";
 import type { NodeState } from "./state.js";
 
-export function answerLocks({ shared }: NodeState, from: ReplyTo, nowMs: number): Effects {
-  const held: HeldRow[] = [];
-  for (const holders of shared.holders.values()) held.push(...holders.rows(nowMs));
+export function answerLocks({ shards }: NodeState, from: ReplyTo, nowMs: number): Effects {
+  const held = [...shards.values()].flatMap(({ port }) => port?.lockedRows(nowMs) ?? []);
   held.sort((a, b) => b.heldMs - a.heldMs);
   return [
     {

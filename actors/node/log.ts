@@ -16,8 +16,7 @@ import {
 import { allSets } from "../../src/replication/log/replica-set.js";
 import { decodeShared, released } from "../../src/replication/log/shared-message.js";
 import { defaultSharing, SharedWriter } from "../../src/replication/log/shared-writer.js";
-import type { ShardReport } from "../shard/state.js";
-import { noteDelivery } from "../shard/subscription.js";
+import type { ShardReport } from "../shard/core/messages.js";
 import type { NodeState } from "./state.js";
 
 type Followed = Extract<WorldMessage, { kind: "followed" }>;
@@ -59,7 +58,7 @@ export function updateSharedWriters(state: NodeState): void {
 export function onDelivery(state: NodeState, message: Followed, context: Context): Effects {
   const { stream, subject, record } = message;
   const { nowMs } = context;
-  noteDelivery(state.shared, stream, record, context);
+  state.services.load.noteDelivery(stream, record, context);
   state.sharedReader.watched.delivered(subject);
   if (isSharedLog(subject)) return onShared(state, message, nowMs);
   const start = segmentStart(segmentOfSubject(subject));
@@ -83,17 +82,17 @@ function onShared(state: NodeState, { stream, subject, record, pending }: Follow
   for (const { fragment, anchorSeq, lsn, bytes } of decoded.value.entries) {
     // After a restart, delivery resumes from the last records on the fragments' own subjects, so most of the batched
     // records that follow are already applied.
-    if (lsn === released || (pending > 0 && lsn < (state.shared.statuses.get(fragment)?.lsn ?? 0))) continue;
+    if (lsn === released || (pending > 0 && lsn < (state.services.reports.statuses.get(fragment)?.lsn ?? 0))) continue;
     for (const effect of deliver(state, fragment, { seq: anchorSeq, bytes, timeMs, isShared: true }, nowMs))
       effects.push(effect);
   }
   return effects;
 }
 
-function deliver({ shards, shared }: NodeState, fragment: FragmentId, record: LogRecord, nowMs: number): Effects {
+function deliver({ shards }: NodeState, fragment: FragmentId, record: LogRecord, nowMs: number): Effects {
   const slot = shards.get(fragment);
   if (slot?.log.segment !== segmentOf(record.seq)) return none;
-  const heard = shared.listeners.get(fragment)?.(record, nowMs);
+  const heard = slot.port?.deliver(record, nowMs);
   return heard ?? [{ kind: "tell", to: slot.actor, message: { kind: "record", record } }];
 }
 
@@ -114,7 +113,7 @@ function flushSoon(writer: SharedWriter): Effects {
 /** Handles an unexpected change of a log stream. */
 export function onNews(state: NodeState, message: Extract<WorldMessage, { kind: "followNews" }>): Effects {
   const { stream, news, lastSeq } = message;
-  state.shared.backlogs.delete(stream);
+  state.services.load.forgetBacklog(stream);
   if (news === "idle") return none;
   state.sharedReader.forget();
   for (const writer of state.sharedWriters.values()) if (writer.log.stream === stream) writer.close();

@@ -7,7 +7,7 @@ import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js
 import type { CountedCell } from "../../src/prediction/load/counter.js";
 import { isWrite, unservedKind } from "../../src/prediction/load/kinds.js";
 import { createMixMeter, type Mix, type Served } from "../../src/prediction/load/mix.js";
-import type { SharedState } from "../shard/state.js";
+import type { Services } from "../shard/services/index.js";
 import type { NodeState } from "./state.js";
 import { nodeTuning } from "./tuning.js";
 
@@ -16,7 +16,7 @@ const { minChange } = nodeTuning.workloadMixes;
 export interface MixState extends Pick<NodeState, "mixes"> {
   readonly config: { readonly id: NodeId };
   readonly partitions: readonly { readonly tail: { readonly view: ClusterView } }[];
-  readonly shared: Pick<SharedState, "mixes" | "statuses" | "changed">;
+  readonly services: Pick<Services, "reports">;
 }
 
 /** Call at the end of each sampling interval. */
@@ -66,22 +66,20 @@ export function readableReplicas({ partitions }: MixState, { id, replicas }: Fra
   return Math.max(1, ready.length);
 }
 
-function report({ shared }: MixState, fragment: FragmentId, mix: Mix): void {
-  const reported = shared.mixes.get(fragment);
+function report({ services: { reports } }: MixState, fragment: FragmentId, mix: Mix): void {
+  const reported = reports.mixOf(fragment);
   if (
     reported !== undefined &&
     Math.abs(reported.spread - mix.spread) < minChange &&
     Math.abs(reported.writes - mix.writes) < minChange
   )
     return;
-  shared.mixes.set(fragment, mix);
-  const status = shared.statuses.get(fragment);
-  if (status?.state !== "serving") return;
-  shared.statuses.set(fragment, { ...status, mix });
-  shared.changed.add(fragment);
+  reports.setMix(fragment, mix);
+  const status = reports.statuses.get(fragment);
+  if (status?.state === "serving") reports.amend({ ...status, mix });
 }
 
-function forget({ mixes, shared }: MixState, fragment: FragmentId): void {
+function forget({ mixes, services }: MixState, fragment: FragmentId): void {
   mixes.delete(fragment);
-  shared.mixes.delete(fragment);
+  services.reports.setMix(fragment, undefined);
 }

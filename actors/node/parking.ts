@@ -1,6 +1,6 @@
 // Parks the rows of the replicas that a node gives up, and discards them when they are no longer useful.
 // - A replica that starts on parked rows is stored as incomplete first, so it serves nothing until a copy has brought
-//   them up to date (`shard/copy-delta.ts`). If it has no one to copy from, the rows are deleted first.
+//   them up to date (`shard/copies/delta.ts`). If it has no one to copy from, the rows are deleted first.
 // - The list of parked ranges changes in the same commit as the metadata and the rows.
 // - Discarding never deletes a row in the range of a local replica.
 
@@ -37,11 +37,8 @@ import { orphanKeys } from "../../src/data/indexes/orphans.js";
 import type { PositionRange } from "../../src/data/table/table.js";
 import type { ChangeHistory } from "../../src/replication/tracking/change-history.js";
 import { trackingTuning } from "../../src/replication/tracking/tuning.js";
-import { exceptRows } from "../shard/copy-range.js";
-import { requestOrphanSweep } from "../shard/indexes.js";
-import { historyOf, parkedIn, parkedOf, setParked } from "../shard/shared-copies.js";
-import type { Assignment, ShardReport } from "../shard/state.js";
-import { reportIncident } from "../shard/status.js";
+import { exceptRows } from "../shard/copies/index.js";
+import type { Assignment, ShardReport } from "../shard/core/messages.js";
 import { hasCopiedSince } from "./copying.js";
 import type { NodeState, Parking } from "./state.js";
 
@@ -66,7 +63,7 @@ export function parkRows(state: NodeState, view: ClusterView, replica: Replica |
   const { range, prefix } = replica;
   const parked = parkedRangeOf(state, view, replica);
   if (parked === undefined && !isParked(rangesOf(state), prefix, range)) return removal;
-  const list = setParked(state.shared, withoutParked(rangesOf(state), prefix, range).concat(parked ?? []));
+  const list = state.services.parking.replace(withoutParked(rangesOf(state), prefix, range).concat(parked ?? []));
   const { writes, clears = [] } = removal;
   return {
     kind: "commit",
@@ -88,7 +85,7 @@ function parkedRangeOf(state: NodeState, view: ClusterView, replica: Replica): P
   const parked = { partition, table, range: replica.range, parkedAtMs: state.parking.wallMs, bytes: replica.bytes };
   if (!isTracked) return parked;
   const { fragment } = replica;
-  const awaitsRepair = state.shared.outvoted.has(fragment) || state.shards.get(fragment)?.needsCopy === true;
+  const awaitsRepair = state.services.reports.isOutvoted(fragment) || state.shards.get(fragment)?.needsCopy === true;
   return {
     ...parked,
     baselines: awaitsRepair || hasFailedComparison(state, view, fragment) ? [] : baselinesOf(replica),
@@ -114,7 +111,7 @@ export function unparkRows(
   const [prefix, range] = [tablePrefix(view.partition, table), { from, to }];
   const ranges = rangesOf(state);
   if (!isParked(ranges, prefix, range) || state.wiring.store.get(metadataKey(id)) !== undefined) return undefined;
-  const list = setParked(state.shared, withoutParked(ranges, prefix, range));
+  const list = state.services.parking.replace(withoutParked(ranges, prefix, range));
   if (primary === state.config.id || livePeers.length === 0) {
     const clears = rowClears(prefix, range);
     return [{ kind: "commit", writes: [list], clears }, ...removeEntries(state, prefix, clears, true)];
@@ -130,7 +127,7 @@ export function unparkRows(
 /** Call when a replica starts. No shard has removed an index that was dropped while the table had only parked rows. */
 export function clearDroppedIndexes(state: NodeState, prefix: number): Effects {
   if (!isParked(rangesOf(state), prefix)) return none;
-  const ids = state.shared.indexes.get(prefix)?.defs.map(({ id }) => id) ?? [];
+  const ids = state.services.indexes.of(prefix)?.defs.map(({ id }) => id) ?? [];
   return [{ kind: "commit", writes: [], clears: otherIndexRanges(prefix, ids) }];
 }
 
@@ -141,12 +138,12 @@ export function discardParked(state: NodeState, { wallMs }: Context): Effects {
 }
 
 /** A shard takes over a sweep at the end of any step, but idle ones have no steps. */
-function promptSweeps({ shared, shards }: NodeState): Effects {
-  return [...shared.strays].flatMap(([prefix, sweeper]): Effects => {
-    if (sweeper !== 0 || !shared.indexes.has(prefix)) return none;
+function promptSweeps({ services: { indexes, reports }, shards }: NodeState): Effects {
+  return [...indexes.sweeps].flatMap(([prefix, sweeper]): Effects => {
+    if (sweeper !== 0 || indexes.of(prefix) === undefined) return none;
     const slot = [...shards.values()].find(
       (one) =>
-        one.prefix === prefix && ["serving", "following"].includes(shared.statuses.get(one.fragment)?.state ?? ""),
+        one.prefix === prefix && ["serving", "following"].includes(reports.statuses.get(one.fragment)?.state ?? ""),
     );
     return slot === undefined ? none : [{ kind: "tell", to: slot.actor, message: { kind: "pump" } }];
   });
@@ -172,10 +169,10 @@ function unwantedRanges(state: NodeState, wallMs: number): readonly ParkedRange[
 }
 
 function takeObstructing(state: NodeState, wallMs: number): readonly ParkedRange[] {
-  const { shared, partitions, config } = state;
-  if (shared.obstructed.size === 0) return [];
-  const ranges = rangesOf(state).filter((one) => shared.obstructed.has(prefixOfParked(one)));
-  shared.obstructed.clear();
+  const { services, partitions, config } = state;
+  const obstructed = services.parking.takeObstructed();
+  if (obstructed.size === 0) return [];
+  const ranges = rangesOf(state).filter((one) => obstructed.has(prefixOfParked(one)));
   return partitions.some(({ tail }) => hasCopiedSince(tail.view, config.id, wallMs - resizeEndsAfterMs)) ? [] : ranges;
 }
 
@@ -189,7 +186,7 @@ function inTheWay(store: Store, ranges: readonly ParkedRange[]): readonly Parked
 }
 
 function trimHistory(state: NodeState, wallMs: number): Effects {
-  const history = historyOf({ shared: state.shared, store: state.wiring.store });
+  const { history } = state.services.parking;
   const maxAgeMs = Math.max(retentionMs(state), trackingTuning.retention.minHours * hourMs);
   return history.trim(wallMs, maxAgeMs, maxHistoryBytes(state, history));
 }
@@ -200,7 +197,7 @@ function maxHistoryBytes(state: NodeState, history: ChangeHistory): number {
   // The history gives way after the parked rows.
   if (rangesOf(state).length === 0 && isShortOfSpace(state.wiring.store)) return minBytes;
   let rowBytes = parkedBytes(state);
-  for (const { bytes, progress } of state.shared.statuses.values()) rowBytes += progress?.totalBytes ?? bytes;
+  for (const { bytes, progress } of state.services.reports.statuses.values()) rowBytes += progress?.totalBytes ?? bytes;
   // Replicas that have not started report no size.
   const hasStarted = state.partitions.every(({ tail, stored }) => stored.marks?.point.seq === tail.view.seq);
   return Math.max(minBytes, rowsShare * rowBytes, hasStarted ? 0 : history.initialBytes);
@@ -217,9 +214,10 @@ export function parkedFragments(state: NodeState, view: ClusterView): readonly F
   if (ranges.length === 0) return undefined;
   const known = state.parking.fragments.get(view.partition);
   if (known?.seq === view.seq) return known.ids;
-  const access = { shared: state.shared, store: state.wiring.store };
   const ids = [...view.fragments.values()]
-    .filter((fragment) => overlapsAny(parkedIn(access, tablePrefix(view.partition, fragment.table)), fragment))
+    .filter((fragment) =>
+      overlapsAny(state.services.parking.rangesOf(tablePrefix(view.partition, fragment.table)), fragment),
+    )
     .map(({ id }) => id);
   state.parking.fragments.set(view.partition, { seq: view.seq, ids });
   return ids;
@@ -262,10 +260,7 @@ function isDropped({ partitions }: NodeState): (parked: ParkedRange) => boolean 
 
 function discard(state: NodeState, gone: readonly ParkedRange[]): Effects {
   if (gone.length === 0) return none;
-  const list = setParked(
-    state.shared,
-    rangesOf(state).filter((one) => !gone.includes(one)),
-  );
+  const list = state.services.parking.replace(rangesOf(state).filter((one) => !gone.includes(one)));
   const tables = [...new Set(gone.map(prefixOfParked))].map((prefix) => {
     const replicas = replicasWithPrefix(state.wiring.store, prefix);
     const ranges = gone.filter((one) => prefixOfParked(one) === prefix).map(({ range }) => range);
@@ -286,19 +281,18 @@ export function removeEntries(
   clears: readonly StoreClear[],
   hasReplicas: boolean,
 ): Effects {
-  const access = { shared: state.shared, store: state.wiring.store };
   if (!hasReplicas && !isParked(rangesOf(state), prefix)) {
-    state.shared.strays.delete(prefix);
-    const history = historyOf(access).keysOfTable(prefix);
+    state.services.indexes.endSweep(prefix);
+    const history = state.services.parking.history.keysOfTable(prefix);
     return [{ kind: "commit", writes: [], clears: [indexesRange(prefix), orphanKeys(prefix), ...history] }];
   }
-  if (isEmptyRange(access.store, indexesRange(prefix))) return none;
-  return [{ kind: "commit", writes: requestOrphanSweep(access, prefix, clears) }];
+  if (isEmptyRange(state.wiring.store, indexesRange(prefix))) return none;
+  return [{ kind: "commit", writes: state.services.indexes.requestSweep(prefix, clears) }];
 }
 
 /** The parked ranges, oldest first. Shards change them too, which invalidates what the node has derived from them. */
-function rangesOf({ parking, shared, wiring: { store } }: NodeState): readonly ParkedRange[] {
-  const ranges = parkedOf({ shared, store });
+function rangesOf({ parking, services }: NodeState): readonly ParkedRange[] {
+  const { ranges } = services.parking;
   if (ranges !== parking.ranges) parking.fragments.clear();
   parking.ranges = ranges;
   return ranges;
@@ -308,6 +302,6 @@ function retentionMs({ config }: NodeState): number {
   return (config.parkedHours ?? defaultParkedHours) * hourMs;
 }
 
-function report({ shared, config }: NodeState, subtype: string, outcome: Incident["outcome"], note: string): void {
-  reportIncident(shared, { node: config.id, what: "storeReplaced", subtype, outcome, fragments: [], note });
+function report({ services, config }: NodeState, subtype: string, outcome: Incident["outcome"], note: string): void {
+  services.reports.addIncident({ node: config.id, what: "storeReplaced", subtype, outcome, fragments: [], note });
 }

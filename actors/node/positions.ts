@@ -13,13 +13,12 @@ export function noPositions(): Positions {
   return { ticket: 0, askedAtMs: Number.NEGATIVE_INFINITY, asked: new Map() };
 }
 
-export function checkDurability({ positions, shared, tickets }: NodeState, { nowMs }: Context): Effects {
-  const everyMs = Math.min(maxIntervalMs, Math.max(minIntervalMs, shared.advanced.size * msPerReplica));
-  if (positions.ticket !== 0 || shared.advanced.size === 0 || nowMs - positions.askedAtMs < everyMs) return none;
+export function checkDurability({ positions, services: { reports }, tickets }: NodeState, { nowMs }: Context): Effects {
+  const everyMs = Math.min(maxIntervalMs, Math.max(minIntervalMs, reports.advancedCount * msPerReplica));
+  if (positions.ticket !== 0 || reports.advancedCount === 0 || nowMs - positions.askedAtMs < everyMs) return none;
   positions.ticket = tickets.next();
   positions.askedAtMs = nowMs;
-  positions.asked = new Map(shared.advanced);
-  shared.advanced.clear();
+  positions.asked = reports.takeAdvanced();
   // Once this commit is durable, so are all earlier ones.
   return [{ kind: "commit", writes: [], ticket: positions.ticket }];
 }

@@ -16,7 +16,7 @@ export function applyQuotas(state: NodeState, view: ClusterView): Effects {
   const text = quotasFingerprint(view);
   if (text === state.quotasFingerprint) return none;
   state.quotasFingerprint = text;
-  state.shared.quotas.declare([...view.quotas.values()]);
+  state.services.quotas.declare([...view.quotas.values()]);
   return [...state.shards.values()].map(({ actor }) => ({ kind: "tell", to: actor, message: { kind: "pump" } }));
 }
 
@@ -25,20 +25,20 @@ export function reportQuotas(
   state: NodeState,
   all: boolean,
 ): { readonly report: QuotaReport; readonly marks: Marks } | undefined {
-  const { quotas, owned } = state.shared;
+  const { quotas, reports } = state.services;
   quotas.isUrgent = false;
   if (!quotas.isActive) return undefined;
-  const { stored, freeing } = usageOf(owned);
+  const { stored, freeing } = usageOf(reports.quotaUsage);
   const { groups, marks } = quotas.report(stored, all, freeing);
   const layout = layoutOf(state.partitions.map(({ tail }) => tail.view));
   return { report: { isCounted: layout !== undefined && isCounted(state), layout, groups }, marks };
 }
 
-function isCounted({ shards, shared, config }: NodeState): boolean {
+function isCounted({ shards, services, config }: NodeState): boolean {
   for (const { fragment, assignment, table } of shards.values()) {
-    const ownership = shared.quotas.ownershipOf(table);
+    const ownership = services.quotas.ownershipOf(table);
     if (assignment.primary !== config.id || ownership === undefined) continue;
-    const rows = shared.owned.get(fragment);
+    const rows = services.reports.quotaUsage.get(fragment);
     if (rows?.ownership !== ownership || rows.cursor !== undefined) return false;
   }
   return true;

@@ -9,7 +9,7 @@ import { type Fault, fault } from "../../src/base/kernel/fault.js";
 import { resolvesTransaction } from "../../src/data/fragment/participant.js";
 import type { Op } from "../../src/data/query/exec.js";
 import { everyTenant, noTenant } from "../../src/prediction/load/tenant-group.js";
-import type { Done } from "../shard/jobs.js";
+import type { Done } from "../shard/core/messages.js";
 import { onDone } from "./jobs.js";
 import type { Job, NodeState } from "./state.js";
 
@@ -26,7 +26,7 @@ interface Limit extends Rate {
 }
 
 export function refuseBeyondRates(state: NodeState, id: number, job: Job, nowMs: number): Effects {
-  if (!state.shared.quotas.isActive && state.config.userPerSecond === undefined) return none;
+  if (!state.services.quotas.isActive && state.config.userPerSecond === undefined) return none;
   const refused: Done[] = [];
   job.parts.forEach(({ fragment, ops }, part) => {
     const limits = limitsOf(state, job, part);
@@ -72,7 +72,7 @@ function charge(
     kind === "operation" ? one : { name: `parts ${one.name}`, perSecond: one.limit * partsPerOperation };
   for (const one of limits) {
     const { group, limit } = one;
-    if (group !== undefined && kind === "operation") state.shared.quotas.noteDemand(group, count);
+    if (group !== undefined && kind === "operation") state.services.quotas.noteDemand(group, count);
     const retryAfterMs = limited.includes(one) ? rates.waitMs(rateOf(one), count, nowMs) : 0;
     if (retryAfterMs > 0) return fault("OVERLOADED", one.describe(), { retryAfterMs, ...(group && { group }), limit });
   }
@@ -92,7 +92,7 @@ function limitsOf(state: NodeState, { user, flows, divided }: Job, part: number)
   return [...limits, groupLimit(state, flows[part]?.group ?? "")];
 }
 
-function groupLimit({ shared: { quotas } }: NodeState, group: string): Limit {
+function groupLimit({ services: { quotas } }: NodeState, group: string): Limit {
   const { limit, perSecond } = quotas.rateOf(group);
   const describe = (): string =>
     `group ${group} exceeds its quota of ${limit} operations per second; reduce the rate, or raise the quota: foreshard quota set ${group} --rate N`;
@@ -103,7 +103,7 @@ function groupLimit({ shared: { quotas } }: NodeState, group: string): Limit {
 function tenantLimit(state: NodeState, tenant: string): Limit {
   const own = groupLimit(state, tenant);
   if (own.limit < Number.POSITIVE_INFINITY) return own;
-  const { limit } = state.shared.quotas.rateOf(everyTenant);
+  const { limit } = state.services.quotas.rateOf(everyTenant);
   const describe = (): string =>
     `${tenant} exceeds the default of ${limit} operations per second on one node; reduce the rate, or give the tenant a quota: foreshard quota set ${tenant} --rate N`;
   return { ...own, perSecond: limit, limit, describe };

@@ -31,8 +31,7 @@ import { decodeReplicaMetadata, emptyReplica, metadataWrite, type Replica } from
 import { clearsAmong, clearsOf, readReplica } from "../../src/data/fragment/reshape.js";
 import { isSuperseded } from "../../src/data/fragment/superseded.js";
 import { prepareIndexes } from "../../src/data/indexes/entries.js";
-import type { Assignment, ShardReport } from "../shard/state.js";
-import { reportIncident } from "../shard/status.js";
+import type { Assignment, ShardReport } from "../shard/core/messages.js";
 import { createShard } from "../shard.js";
 import { assignmentOf, sameAssignment } from "./assignment.js";
 import { reportClosed, unregisterShard } from "./closed-replicas.js";
@@ -61,8 +60,7 @@ export function reconcile(state: NodeState, partition: number, record?: Uint8Arr
   takeIndexes(state, view);
   const quotas = applyQuotas(state, view);
   const own = replicasOn(view, state.config.id);
-  if (own.some(hasOneReplica)) state.shared.soleReplicas.add(partition);
-  else state.shared.soleReplicas.delete(partition);
+  state.services.parking.noteSoleReplicas(partition, own.some(hasOneReplica));
   const removal = removeOthers(state, view, new Set(own.map(({ id }) => id)));
   const prefixes = localPrefixes(state, removal.removed);
   const effects: Effect[] = [saved, ...quotas, ...removal.effects];
@@ -89,13 +87,13 @@ function isReconcileAgain(effect: Effect): boolean {
   return effect.kind === "tell" && "kind" in effect.message && effect.message.kind === "reshaped";
 }
 
-/** Updates the index definitions of all shards at once, so that none reads an index that another is clearing. */
-function takeIndexes({ shared }: NodeState, { partition, tables }: ClusterView): void {
+function takeIndexes({ services }: NodeState, { partition, tables }: ClusterView): void {
   for (const { id, indexes = [] } of tables.values()) {
     const prefix = tablePrefix(partition, id);
     const kept = indexes.filter(({ refused }) => refused === undefined);
-    if (kept.length === 0) shared.indexes.delete(prefix);
-    else if (shared.indexes.get(prefix)?.of !== indexes) shared.indexes.set(prefix, prepareIndexes(kept, indexes));
+    if (kept.length === 0) services.indexes.define(prefix, undefined);
+    else if (services.indexes.of(prefix)?.of !== indexes)
+      services.indexes.define(prefix, prepareIndexes(kept, indexes));
   }
 }
 
@@ -151,7 +149,7 @@ function settle(
   invariant(slot.table.id === fragment.table, "a fragment never changes its table");
   slot.assignment = assignment;
   slot.table = assignment.table ?? slot.table;
-  state.shared.assignedEpochs.set(fragment.id, assignment.epoch);
+  state.services.leases.noteEpoch(fragment.id, assignment.epoch);
   const { segment } = slot.log;
   slot.log = logLocationOf(view, fragment.id, fragment.group);
   if (slot.isClosed) return reportClosed(state, slot);
@@ -164,7 +162,13 @@ function copyAgain(state: NodeState, replica: Replica): Effects {
   const { fragment, prefix, range, lsn, indexes } = replica;
   const node = state.config.id;
   const note = `the replica on ${node} had reached LSN ${lsn}, but the log lost its last writes and was continued without them; it will be copied from another replica`;
-  reportIncident(state.shared, { node, what: "replicaDiverged", outcome: "noticed", fragments: [fragment], note });
+  state.services.reports.addIncident({
+    node,
+    what: "replicaDiverged",
+    outcome: "noticed",
+    fragments: [fragment],
+    note,
+  });
   const clears = clearsOf(state.wiring.store, replica, range).filter(({ from }) => !isRowKey(from));
   return [
     ...stopShard(state, fragment),
@@ -209,6 +213,7 @@ function start(state: NodeState, view: ClusterView, fragment: FragmentView, assi
     prefix: tablePrefix(view.partition, table.id),
     table,
     assignment,
+    port: undefined,
     isClosed: false,
     failures: 0,
     failedAtMs: Number.NEGATIVE_INFINITY,
@@ -232,7 +237,7 @@ function spawn(state: NodeState, slot: ShardSlot, view: ClusterView, fragment: F
 function load(state: NodeState, slot: ShardSlot, view: ClusterView, fragment: FragmentView): Effects {
   const table = view.tables.get(fragment.table);
   if (table === undefined) return [];
-  const { config, wiring, shared, tickets } = state;
+  const { config, wiring, services, tickets } = state;
   const actor = createShard(
     {
       fragment: fragment.id,
@@ -246,10 +251,17 @@ function load(state: NodeState, slot: ShardSlot, view: ClusterView, fragment: Fr
       copyBounds: config.copyBounds ?? defaultCopyBounds,
       promisedEpoch: slot.promisedEpoch,
     },
-    { store: wiring.store, hash: wiring.hash, shared, tickets, sharedWriter: sharedWritersIn(state, slot.log.group) },
+    {
+      ...services,
+      store: wiring.store,
+      hash: wiring.hash,
+      tickets,
+      sharedWriter: sharedWritersIn(state, slot.log.group),
+    },
     slot.prefix,
     { from: fragment.from, to: fragment.to },
   );
+  slot.port = actor.port;
   return [
     { kind: "spawn", id: slot.actor, actor },
     { kind: "tell", to: slot.actor, message: { kind: "start" } },
@@ -273,7 +285,7 @@ function removeOthers(
     if (isPendingChild(view, wanted, fragment)) continue;
     if (awaitsMerge(state, view, wanted, fragment)) {
       kept.add(fragment);
-      state.shared.retired.add(fragment);
+      state.services.merges.retire(fragment);
       continue;
     }
     removed.add(fragment);
@@ -351,11 +363,8 @@ function stopShard(state: NodeState, fragment: FragmentId): Effects {
   const slot = state.shards.get(fragment);
   if (slot === undefined) return [];
   state.shards.delete(fragment);
-  state.shared.statuses.delete(fragment);
-  state.shared.changed.delete(fragment);
-  state.shared.retired.delete(fragment);
-  state.shared.outvoted.delete(fragment);
-  state.shared.copySources.delete(fragment);
+  state.services.reports.remove(fragment);
+  state.services.merges.remove(fragment);
   unregisterShard(state, fragment);
   const why = fault("NOT_PRIMARY", `fragment ${fragment} is no longer on ${state.config.id}`);
   return [{ kind: "stop", id: slot.actor }, ...failPartsOf(state, fragment, why)];

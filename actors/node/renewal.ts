@@ -22,13 +22,14 @@ export function isFullHeartbeatDue({ wasIdle }: NodeState, { reported }: Partiti
 }
 
 export function mayRenew(state: NodeState, own: PartitionState, now: Reported): boolean {
-  const { shared, leaving } = state;
+  const { leaving } = state;
+  const { reports, quotas } = state.services;
   const { reported, tail } = own;
   if (reported === undefined || isFullHeartbeatDue(state, own, now.atMs) || !supports(tail.view, "renewals"))
     return false;
-  if (leaving || own.reportAll || own.unreported.size > 0 || shared.incidents.length > 0 || shared.quotas.isActive)
+  if (leaving || own.reportAll || own.unreported.size > 0 || reports.incidents.length > 0 || quotas.isActive)
     return false;
-  for (const fragment of shared.changed)
-    if (partitionOfFragment(fragment) === tail.view.partition && shared.statuses.has(fragment)) return false;
+  for (const fragment of reports.changed)
+    if (partitionOfFragment(fragment) === tail.view.partition && reports.statuses.has(fragment)) return false;
   return now.values.every((value, at) => value === reported.values[at]);
 }

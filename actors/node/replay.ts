@@ -7,8 +7,8 @@ import type { NodeState, PartitionState } from "./state.js";
 
 const atLogEnd: readonly (ReplicaStatus["state"] | undefined)[] = ["serving", "following", "attached"];
 
-export function noteReplay({ config, shared }: NodeState, { stored, tail: { view } }: PartitionState): void {
+export function noteReplay({ config, services }: NodeState, { stored, tail: { view } }: PartitionState): void {
   if (!stored.awaitsReplay || view.createdMs === 0 || standingOf(stored.marks, view) !== "member") return;
-  if (replicasOn(view, config.id).every(({ id }) => atLogEnd.includes(shared.statuses.get(id)?.state)))
+  if (replicasOn(view, config.id).every(({ id }) => atLogEnd.includes(services.reports.statuses.get(id)?.state)))
     stored.replayed();
 }

@@ -6,7 +6,6 @@ import type { Effects, LogRecord, ReadOutcome, WorldMessage } from "../../src/ba
 import { type FragmentId, streams } from "../../src/base/names/subjects.js";
 import { decodeRecord } from "../../src/data/fragment/record.js";
 import { decodeShared, released } from "../../src/replication/log/shared-message.js";
-import { chargeScrub, scrubPauseMs } from "../shard/scrub.js";
 import type { NodeState, ScrubRound, SharedScrub } from "./state.js";
 import { nodeTuning } from "./tuning.js";
 
@@ -39,9 +38,9 @@ export function scrubTick(state: NodeState): Effects {
 
 /** The next serving fragment that has not been scrubbed in this round. */
 function scrubNext(state: NodeState): Effects {
-  const { scrub, shared } = state;
+  const { scrub, services } = state;
   if (scrub.current !== undefined || scrub.shared !== undefined) return [];
-  for (const { fragment, state: doing } of shared.statuses.values()) {
+  for (const { fragment, state: doing } of services.reports.statuses.values()) {
     const slot = state.shards.get(fragment);
     if (doing !== "serving" || scrub.done.has(fragment) || slot === undefined) continue;
     scrub.current = fragment;
@@ -78,9 +77,9 @@ export function onScrubRead(
 ): Effects {
   const run = state.scrub.shared;
   if (run?.ticket !== ticket) return [];
-  chargeScrub(state.shared, outcome, nowMs);
+  state.services.turns.scrubs.charge(outcome, nowMs);
   const effects = onSharedRead(state, run, outcome);
-  if (state.scrub.shared !== run || scrubPauseMs(state.shared, nowMs) === 0) return effects;
+  if (state.scrub.shared !== run || state.services.turns.scrubs.pauseMs(nowMs) === 0) return effects;
   run.paused = effects;
   return [];
 }
@@ -120,18 +119,13 @@ function read({ tickets }: NodeState, run: SharedScrub, at: "last" | "exact" | "
 }
 
 function report(state: NodeState, { log }: SharedScrub, what: "logGap" | "recordCorrupt", found: string): void {
-  const { scrub, shared, shards, config } = state;
+  const { scrub, services, shards, config } = state;
   const note = `${found} in ${log.stream}, shared by fragments whose primary was ${config.id}; the replicas still have the data`;
-  if (scrub.reported.has(note) || shared.incidents.length >= limits.tables) return;
-  scrub.reported.add(note);
+  if (scrub.reported.has(note)) return;
   const here = [...shards.values()]
     .filter((slot) => streams.log(slot.log.group) === log.stream)
     .slice(0, limits.fragmentsPerTable);
-  shared.incidents.push({
-    node: config.id,
-    what,
-    outcome: "healed",
-    fragments: here.map((slot) => slot.fragment),
-    note,
-  });
+  const fragments = here.map((slot) => slot.fragment);
+  if (services.reports.addIncident({ node: config.id, what, outcome: "healed", fragments, note }))
+    scrub.reported.add(note);
 }

@@ -44,7 +44,9 @@ import type { Tally } from "../../src/prediction/load/tally.js";
 import type { TenantGroup } from "../../src/prediction/load/tenant-group.js";
 import type { SharedReader } from "../../src/replication/log/shared-reader.js";
 import type { SharedWriter, Sharing } from "../../src/replication/log/shared-writer.js";
-import type { Assignment, ShardReport, SharedState } from "../shard/state.js";
+import type { Assignment, ShardReport } from "../shard/core/messages.js";
+import type { IncidentReport, Services, Slot } from "../shard/services/index.js";
+import type { ShardPort } from "../shard.js";
 import type { CacheWarmer } from "./cache-warmer.js";
 import type { DiskReads } from "./disk-reads.js";
 import type { Sampling } from "./sampling.js";
@@ -108,9 +110,6 @@ export interface VerifyRate {
   readonly everyMs: number;
 }
 
-/** Expiry times of transaction pauses, by requester token. */
-export type Pauses = Map<string, number>;
-
 export interface NodeWiring {
   readonly store: Store;
   readonly hash: Hash;
@@ -125,6 +124,8 @@ export interface ShardSlot {
   readonly prefix: number;
   table: TableDef;
   assignment: Assignment;
+  /** Undefined while the shard is not running. */
+  port: ShardPort | undefined;
   /** The shard threw and has not been reopened yet: see `closed-replicas.ts`. */
   isClosed: boolean;
   failures: number;
@@ -150,7 +151,7 @@ export interface TenantParts {
   readonly parts: readonly FragmentOps[];
   readonly tenants: readonly TenantGroup[];
   /** Where each operation of the request is in `parts`. */
-  readonly places: readonly (readonly Omit<Place, "job">[])[];
+  readonly places: readonly (readonly Omit<Slot, "job">[])[];
 }
 
 /** A request whose parts are being executed by shards. */
@@ -185,7 +186,7 @@ export interface Beat {
   readonly partition: number;
   readonly askedAtMs: number;
   readonly fragments: readonly FragmentId[];
-  readonly incidents: readonly SharedState["incidents"][number][];
+  readonly incidents: readonly IncidentReport[];
   /** The quota report, and the meter's state when it was sent. */
   readonly quotas: { readonly report: QuotaReport; readonly marks: Marks } | undefined;
   /** Undefined for a renewal. */
@@ -273,7 +274,7 @@ export interface Access {
 export interface NodeState {
   readonly config: NodeConfig;
   readonly wiring: NodeWiring;
-  readonly shared: SharedState;
+  readonly services: Services;
   readonly tickets: Tickets;
   readonly partitions: readonly PartitionState[];
   readonly shards: Map<FragmentId, ShardSlot>;
@@ -287,7 +288,6 @@ export interface NodeState {
   readonly jobs: IdMap<Job>;
   nextJob: number;
   opsUnderWay: number;
-  readonly pauses: Pauses;
   /** Outstanding operations of direct clients, by user. */
   readonly opsOfUsers: Map<string, number>;
   readonly accessBySubject: Map<string, Access>;
@@ -328,13 +328,6 @@ export type NodeMessage =
   | ShardReport
   | Prefetched
   | WorldMessage;
-
-/** Locates an operation by its job, its part and its index in that part. */
-export interface Place {
-  readonly job: number;
-  readonly part: number;
-  readonly index: number;
-}
 
 /** Operations of one part that wait for admission together. */
 export interface QueuedOps extends Flow {

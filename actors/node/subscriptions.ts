@@ -150,7 +150,7 @@ function refilter(state: NodeState, group: number, wanted: ReadonlySet<string> |
 function unfollow(state: NodeState, group: number): Effect {
   const stream = streams.log(group);
   state.subscriptions.groups.delete(group);
-  state.shared.backlogs.delete(stream);
+  state.services.load.forgetBacklog(stream);
   state.sharedReader.watched.setFilter(group, new Set());
   return { kind: "unfollow", stream };
 }

@@ -8,7 +8,7 @@
 import type { Effects } from "../../src/base/kernel/effect.js";
 import type { FragmentId } from "../../src/base/names/subjects.js";
 import { isShortOfCpu, type Pressure } from "../../src/prediction/load/pressure.js";
-import { digestTimeoutMs } from "../shard/digest.js";
+import { digestTimeoutMs } from "../shard/checks/index.js";
 import type { NodeState, VerifyRate, VerifyRound } from "./state.js";
 import { nodeTuning } from "./tuning.js";
 
@@ -34,7 +34,7 @@ export function verifyTick(state: NodeState): Effects {
   const readsInBackground = (pressure?.disk?.backgroundReadsPerSecond ?? 0) > 0;
   if (readsInBackground || (pressure !== undefined && isBusy(pressure))) round.quietFromTick = round.ticks + quietTicks;
   const perTick = ((bytesPerSecond * tickMs) / 1000) * shareOf(pressure);
-  const digestTicks = digestTimeoutMs(state.shared.statuses.get(round.current ?? 0)?.bytes ?? 0) / tickMs;
+  const digestTicks = digestTimeoutMs(state.services.reports.statuses.get(round.current ?? 0)?.bytes ?? 0) / tickMs;
   if (round.currentTicks >= timeoutTicks + digestTicks || !isLed(state, round.current)) round.current = undefined;
   return [{ kind: "wake", name: verifyTimer, afterMs: tickMs }, ...verifyNext(state, everyMs, perTick)];
 }
@@ -50,17 +50,17 @@ function shareOf(pressure: Pressure | undefined): number {
   return pressure.saturatedMs > 0 ? 0 : busyShare * Math.min(1, pressure.cpuAvailable);
 }
 
-function isLed({ shared }: NodeState, fragment: FragmentId | undefined): boolean {
-  return fragment !== undefined && shared.statuses.get(fragment)?.state === "serving";
+function isLed({ services }: NodeState, fragment: FragmentId | undefined): boolean {
+  return fragment !== undefined && services.reports.statuses.get(fragment)?.state === "serving";
 }
 
 /** Adds `earnedBytes` to the budget of the comparison that is most overdue, and starts it once that suffices. */
-function verifyNext({ verifying: round, shared, shards }: NodeState, everyMs: number, earnedBytes: number): Effects {
+function verifyNext({ verifying: round, services, shards }: NodeState, everyMs: number, earnedBytes: number): Effects {
   if (round.current !== undefined || earnedBytes === 0) return [];
   const everyTicks = Math.ceil(everyMs / tickMs);
   const latestDue = round.ticks < round.quietFromTick ? round.ticks - everyTicks : round.ticks;
   let next: { readonly fragment: FragmentId; readonly due: number; readonly bytes: number } | undefined;
-  for (const { fragment, state: doing, bytes } of shared.statuses.values()) {
+  for (const { fragment, state: doing, bytes } of services.reports.statuses.values()) {
     if (doing !== "serving") {
       round.dueTicks.delete(fragment);
       continue;

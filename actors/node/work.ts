@@ -4,7 +4,8 @@ import { type Effects, none } from "../../src/base/kernel/effect.js";
 import { addAnyCopy, addDiskReads, addWork } from "../../src/prediction/load/counter.js";
 import { isForAnyCopy, kindOf } from "../../src/prediction/load/kinds.js";
 import { diskReadWork } from "../../src/prediction/load/work.js";
-import type { LoadRequest, WorkSink } from "../shard/jobs.js";
+import type { LoadRequest } from "../shard/core/messages.js";
+import type { WorkSink } from "../shard/services/index.js";
 import { costOf } from "./disk-reads.js";
 import type { NodeState } from "./state.js";
 
@@ -33,7 +34,7 @@ export function workSinkOf({ jobs, sampling }: NodeState): WorkSink {
 
 /** Charges a load to the operation or replica that needs it, and queues it in that one's flow. */
 export function onLoad(
-  { jobs, shards, shared, config, diskReads, power }: NodeState,
+  { jobs, shards, services, config, diskReads, power }: NodeState,
   load: LoadRequest,
   nowMs: number,
 ): Effects {
@@ -41,8 +42,8 @@ export function onLoad(
   const shard = shards.get(fragment);
   if (shard === undefined) return none;
   const work = diskReadWork(costOf(load.reads));
-  if (slot !== undefined) shared.work?.examined(slot, work, 0);
-  else if (lane === "replication") shared.work?.applied(fragment, work, shard.assignment.primary === config.id);
+  if (slot !== undefined) services.load.work?.examined(slot, work, 0);
+  else if (lane === "replication") services.load.work?.applied(fragment, work, shard.assignment.primary === config.id);
   const job = slot && jobs.get(slot.job);
   const cell = slot && job?.cells[slot.part]?.cell;
   if (cell !== undefined) addDiskReads(cell, costOf(load.reads));

@@ -2,20 +2,22 @@
 // - Until they are loaded, the replica is reported as behind, takes no role and applies no record.
 // - It then starts with its latest assignment, which makes it read the end of the log.
 
-import type { Context } from "../../src/base/kernel/context.js";
 import { type Effect, type Effects, none } from "../../src/base/kernel/effect.js";
 import { type Fault, fault } from "../../src/base/kernel/fault.js";
 import { windowRange } from "../../src/data/fragment/layout.js";
 import { spanOf } from "../../src/data/fragment/store.js";
-import { refuse } from "./answer.js";
-import { behind } from "./follow.js";
-import { forReplication, startLoad } from "./loading.js";
-import { loadWindow } from "./request-window.js";
-import type { Assignment, ShardMessage, ShardState } from "./state.js";
+import { refuse } from "./core/answer.js";
+import { forReplication, startLoad } from "./core/loading.js";
+import type { ShardMessage } from "./core/messages.js";
+import { loadWindow } from "./log/index.js";
+import { holdBack, onAssign, type WithReplication } from "./replication/index.js";
 
-type Assign = (state: ShardState, assignment: Assignment, context: Context) => Effects;
+export interface Starting extends WithReplication {
+  /** Set until the shard has started. */
+  postponed: Map<ShardMessage["kind"], ShardMessage> | undefined;
+}
 
-export function openWindow(state: ShardState, assign: Assign): void {
+export function openWindow(state: Starting): void {
   const { replica, config } = state;
   const postponed = new Map<ShardMessage["kind"], ShardMessage>();
   const plan =
@@ -27,17 +29,17 @@ export function openWindow(state: ShardState, assign: Assign): void {
     loadWindow(state);
     return [...postponed.values()].flatMap((message): Effect | Effects =>
       message.kind === "assign"
-        ? assign(state, message.assignment, context)
+        ? onAssign(state, message.assignment, context)
         : { kind: "tell", to: config.self, message },
     );
   });
   if (!isCold) return loadWindow(state);
   state.postponed = postponed;
-  state.mode = behind();
+  holdBack(state);
 }
 
 /** Returns undefined if the message is to be handled as usual. */
-export function whileStarting(state: ShardState, message: ShardMessage): Effects | undefined {
+export function whileStarting(state: Starting, message: ShardMessage): Effects | undefined {
   if (state.postponed === undefined) return undefined;
   switch (message.kind) {
     case "start":
@@ -59,6 +61,6 @@ export function whileStarting(state: ShardState, message: ShardMessage): Effects
   }
 }
 
-function isStarting({ config }: ShardState): Fault {
+function isStarting({ config }: Starting): Fault {
   return fault("UNAVAILABLE", `${config.node} is still reading fragment ${config.fragment} from its disk; try again`);
 }

@@ -86,3 +86,36 @@ describe("Imports", () => {
     assert.deepEqual(upwards, []);
   });
 });
+
+describe("The owners of a shard's state", () => {
+  const root = "actors/shard";
+  const folderOf = (file: string) => new RegExp(`^${root}/([^/]+)/`).exec(file)?.[1];
+  // Every owner may use all of `core`, which holds no owner's state.
+  const folders = [...new Set([...sources.keys()].flatMap((file) => folderOf(file) ?? []))].filter((one) => one !== "core");
+  const owners = folders.filter((folder) => folder !== "services");
+  const stateKeys = (text: string) => [...text.matchAll(/const (\$\w+) = Symbol\(/g)].map(([, name = ""]) => name);
+
+  /** The imports that enter a folder by any file but its interface. */
+  function bypasses(graph: Graph): readonly string[] {
+    return [...graph].flatMap(([file, targets]) =>
+      [...targets]
+        .filter((to) => folders.includes(folderOf(to) ?? "") && folderOf(to) !== folderOf(file))
+        .filter((to) => to !== `${root}/${folderOf(to)}/index.ts`)
+        .map((to) => `${file} -> ${to}`),
+    );
+  }
+
+  it("are imported only through their interfaces, and a planted bypass is detected", () => {
+    const planted: Graph = new Map([[`${root}/reads/read.ts`, new Set([`${root}/log/index.ts`, `${root}/log/state.ts`])]]);
+    assert.deepEqual(bypasses(planted), [`${root}/reads/read.ts -> ${root}/log/state.ts`]);
+    assert.deepEqual(bypasses(imports), []);
+  });
+
+  for (const owner of owners)
+    it(`keep the state of ${owner} under symbols that do not leave its folder`, async () => {
+      const own = [...sources].filter(([file]) => folderOf(file) === owner);
+      assert.ok(own.flatMap(([, text]) => stateKeys(text)).length > 0, "the owner has no private state");
+      const exported: object = await import(`../../${root}/${owner}/index.js`);
+      assert.deepEqual(Object.entries(exported).filter(([, value]) => typeof value === "symbol"), []);
+    });
+});

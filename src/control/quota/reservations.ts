@@ -39,7 +39,7 @@ export class Reservations {
   }
 }
 
-interface FragmentUsage {
+export interface FragmentUsage {
   readonly groups: ReadonlyMap<string, Amount>;
   readonly reservations: Reservations;
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { maxTurns } from "../../../actors/shard/opening-turns.js";
+import { maxTurns } from "../../../actors/shard/services/opening-turns.js";
 import type { Heartbeat } from "../../../src/api/protocol/control.js";
 import { emptyBytes } from "../../../src/base/kernel/bytes.js";
 import type { Fields } from "../../../src/base/kernel/fields.js";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { noLease } from "../../../actors/shard/answer.js";
+import { noLease } from "../../../actors/shard/core/answer.js";
 import { decodeExecReply } from "../../../src/api/protocol/exec-codec.js";
 import type { Request } from "../../../src/base/kernel/effect.js";
 import { streams, subjects } from "../../../src/base/names/subjects.js";

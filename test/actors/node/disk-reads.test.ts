@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { DiskReads } from "../../../actors/node/disk-reads.js";
 import { nodeTuning } from "../../../actors/node/tuning.js";
-import type { Loaded, LoadRequest } from "../../../actors/shard/jobs.js";
+import type { Loaded, LoadRequest } from "../../../actors/shard/core/messages.js";
 import { limits } from "../../../src/base/config/limits.js";
 import type { Effects } from "../../../src/base/kernel/effect.js";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { noteMixes } from "../../../actors/node/mixes.js";
-import { createSharedState } from "../../../actors/shard/shared-state.js";
+import { Reports } from "../../../actors/shard/services/reports.js";
 import type { ReplicaStatus } from "../../../src/api/protocol/control.js";
 import type { LedgerEvent } from "../../../src/control/ledger/event.js";
 import { emptyView, fold } from "../../../src/control/ledger/fold.js";
@@ -43,10 +43,10 @@ const status: ReplicaStatus = {
 function home() {
   const view = emptyView(0);
   fold(view, 1, { term: 1, member: "c1", nonce: "n", events: ledger });
-  const shared = createSharedState();
-  shared.statuses.set(led, status);
-  shared.statuses.set(followed, { ...status, fragment: followed, state: "following" });
-  return { config: { id: "n1" }, partitions: [{ tail: { view } }], shared, mixes: new Map<number, MixMeter>(), view };
+  const services = { reports: new Reports() };
+  services.reports.amend(status, false);
+  services.reports.amend({ ...status, fragment: followed, state: "following" }, false);
+  return { config: { id: "n1" }, partitions: [{ tail: { view } }], services, mixes: new Map<number, MixMeter>(), view };
 }
 
 const position = Uint8Array.of(1);
@@ -67,9 +67,9 @@ describe("workload mix reports", () => {
       count(led, read("strong"));
     }
     noteMixes(here, counter.take());
-    assert.deepEqual(here.shared.statuses.get(led), { ...status, mix: { spread: 0.75, writes: 0 } });
-    assert.deepEqual([...here.shared.changed], [led]);
-    assert.equal(here.shared.statuses.get(followed)?.mix, undefined);
+    assert.deepEqual(here.services.reports.statuses.get(led), { ...status, mix: { spread: 0.75, writes: 0 } });
+    assert.deepEqual([...here.services.reports.changed], [led]);
+    assert.equal(here.services.reports.statuses.get(followed)?.mix, undefined);
   });
 
   it("are not repeated while unchanged, and are dropped with the primary role", () => {
@@ -89,15 +89,15 @@ describe("workload mix reports", () => {
       },
     ];
     noteMixes(here, writes(100));
-    assert.deepEqual(here.shared.mixes.get(led), { spread: 0, writes: 1 });
-    here.shared.changed.clear();
+    assert.deepEqual(here.services.reports.mixOf(led), { spread: 0, writes: 1 });
+    here.services.reports.markSent(led);
     noteMixes(here, writes(200));
-    assert.deepEqual([...here.shared.changed], []);
+    assert.deepEqual([...here.services.reports.changed], []);
     const events: LedgerEvent[] = [
       { kind: "primariesChanged", changes: [{ fragment: led, epoch: 2, primary: "n2" }], cause: "test" },
     ];
     fold(here.view, 2, { term: 1, member: "c1", nonce: "m", events });
     noteMixes(here, []);
-    assert.equal(here.mixes.size + here.shared.mixes.size, 0);
+    assert.deepEqual([here.mixes.size, here.services.reports.mixOf(led)], [0, undefined]);
   });
 });

@@ -3,7 +3,7 @@ import { createSessions } from "../../../actors/leader/sessions.js";
 import { beat, onBeatAnswer } from "../../../actors/node/heartbeat.js";
 import { createParking } from "../../../actors/node/parking.js";
 import type { NodeState } from "../../../actors/node/state.js";
-import { createSharedState } from "../../../actors/shard/shared-state.js";
+import { createServices } from "../../../actors/shard/services/index.js";
 import { decodeHeartbeat, type ReplicaStatus } from "../../../src/api/protocol/control.js";
 import { defaultTiming, limits } from "../../../src/base/config/limits.js";
 import { pack } from "../../../src/base/kernel/msgpack.js";
@@ -22,14 +22,14 @@ const granted = { term: 1, leaseMs: 1500, viewSeq: 0, checkpoint: [], verify: []
 
 /** The part of a node's state that heartbeats use, with idle replicas and a full report due. */
 function nodeWith(replicas: number, indexes: ReplicaStatus["indexes"]): NodeState {
-  const shared = createSharedState();
+  const store = new SimStore("s");
+  const services = createServices(store);
   for (let number = 0; number < replicas; number++) {
     const fragment = number * limits.controlPartitions + partition;
     const counts = { epoch: 1, lsn: 1, markerLsn: 0, durableSeq: 1, rows: 0, bytes: 0 };
-    shared.statuses.set(fragment, { fragment, state: "following", sparse: false, ...counts, indexes });
+    services.reports.amend({ fragment, state: "following", sparse: false, ...counts, indexes }, false);
   }
   const tickets = countingTickets();
-  const store = new SimStore("s");
   const tail = createTail({ partition, tickets });
   const read = tail.start().find((effect) => effect.kind === "readLog");
   assert.ok(read?.kind === "readLog");
@@ -37,7 +37,7 @@ function nodeWith(replicas: number, indexes: ReplicaStatus["indexes"]): NodeStat
   return {
     config: { id: "n1", zone: "z", weight: 1, incarnation: "i", storeId: "s", bootCount: 1, timing: defaultTiming },
     partitions: [undefined, { tail, stored: new StoredView(store, partition), reportAll: true, unreported: new Set() }],
-    ...{ shared, tickets, beats: new Map(), pauses: new Map(), parking: createParking(store), leaving: false },
+    ...{ services, tickets, beats: new Map(), parking: createParking(store), leaving: false },
     activeAtMs: 0,
     ...{ wiring: { store }, power: createCapacityMeter(undefined), recentSamples: new RecentSamples() },
   } as unknown as NodeState;

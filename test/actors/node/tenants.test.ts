@@ -38,7 +38,14 @@ describe("a tenant's load", () => {
     const refused: number[] = [];
     const sampling = { refused: (count: number) => refused.push(count) };
     const admission = createAdmissionState();
-    const state = { config: {}, admission, sampling, shared: { quotas }, shards: new Map(), jobs: new Map() } as never;
+    const state = {
+      config: {},
+      admission,
+      sampling,
+      services: { quotas },
+      shards: new Map(),
+      jobs: new Map(),
+    } as never;
     const job = { parts: [{ fragment: 0, ops: [{ op: "get" }] }], results: [[]], divided: { tenants: ["tenant:a"] } };
     for (const group of ["import", "app"])
       for (let attempt = 0; attempt < 5; attempt++)

@@ -3,7 +3,8 @@ import { unregisterShard } from "../../../actors/node/closed-replicas.js";
 import { createScrubRound, scrubTick } from "../../../actors/node/scrub.js";
 import type { NodeState } from "../../../actors/node/state.js";
 import { createVerifyRound, onVerifyDone, verifyTick } from "../../../actors/node/verify.js";
-import { createSharedState } from "../../../actors/shard/shared-state.js";
+import { createServices, type Services } from "../../../actors/shard/services/index.js";
+import { SimStore } from "../../sim/store.js";
 
 const idle = { cpuUsed: 0.01, saturatedMs: 0, shedQps: 0, disk: { backgroundReadsPerSecond: 0 } };
 const busy = { ...idle, cpuUsed: 0.1 };
@@ -11,6 +12,13 @@ const saturated = { ...busy, saturatedMs: 1000 };
 const shedding = { ...idle, shedQps: 5000 };
 const scanning = { ...idle, disk: { backgroundReadsPerSecond: 900 } };
 const slot = { actor: "shard", assignment: { peers: ["n2", "n3"] } };
+
+function servingAll(fragments: readonly number[], bytes: number): Services {
+  const services = createServices(new SimStore("s"));
+  const counts = { epoch: 1, lsn: 1, markerLsn: 1, durableSeq: 1, rows: 0, bytes };
+  for (const fragment of fragments) services.reports.amend({ fragment, state: "serving", sparse: false, ...counts });
+  return services;
+}
 
 type Phase = readonly [ticks: number, load: typeof idle];
 const comparisons = (...phases: readonly Phase[]): number[] => comparisonsOf(1000, phases);
@@ -24,7 +32,7 @@ function comparisonsOf(bytes: number, phases: readonly Phase[]): number[] {
     power: { power: { pressure } },
     verifying: createVerifyRound(),
     shards: new Map(fragments.map((fragment) => [fragment, slot])),
-    shared: { statuses: new Map(fragments.map((fragment) => [fragment, { fragment, state: "serving", bytes }])) },
+    services: servingAll(fragments, bytes),
   } as unknown as NodeState;
   return phases.map(([ticks, load]) => {
     Object.assign(pressure, load);
@@ -49,7 +57,7 @@ describe("background replica comparisons", () => {
       verifying: createVerifyRound(),
       scrub: createScrubRound(),
       shards: new Map([[0, slot]]),
-      shared: { ...createSharedState(), statuses: new Map([[0, { fragment: 0, state: "serving", bytes: 0 }]]) },
+      services: servingAll([0], 0),
     } as unknown as NodeState;
     const started = (): number[] =>
       [verifyTick, scrubTick].map(

@@ -80,7 +80,7 @@ function indexedPair(): { log: FakeLog; n1: Node; n2: Node } {
   return { log, n1, n2 };
 }
 
-const statusOf = (node: Node) => node.shared.statuses.get(fragment)?.indexes?.[0];
+const statusOf = (node: Node) => node.services.reports.statuses.get(fragment)?.indexes?.[0];
 
 describe("shard: bounded background work", function () {
   this.timeout(180_000);
@@ -218,7 +218,7 @@ describe("shard: bounded background work", function () {
     n2.tail();
     assert.ok(most.writes > 16 && n2.entries < 15 * 16, `${n2.entries} entries after one step`);
     assert.equal(statusOf(n2)?.isWhole, false);
-    advance(n2, () => statusOf(n2)?.isWhole === true && n2.shared.strays.size === 0);
+    advance(n2, () => statusOf(n2)?.isWhole === true && n2.services.indexes.sweeps.size === 0);
     assert.deepEqual([n2.entries, n2.indexFaults()], [20 * 16, []]);
   });
 

@@ -94,8 +94,11 @@ describe("shard: copying over existing rows", () => {
     n1.store.evict();
     n2.store.evict();
     copy(n2, n1);
-    for (const { shared, store } of [n1, n2]) {
-      assert.ok(shared.rowsRead >= 6 && shared.rowsRead <= 14, `${shared.rowsRead} rows were read`);
+    for (const { services, store } of [n1, n2]) {
+      assert.ok(
+        services.load.rowsRead >= 6 && services.load.rowsRead <= 14,
+        `${services.load.rowsRead} rows were read`,
+      );
       assert.deepEqual([...(store.cache?.counts.unplanned ?? ["no cache"])], []);
     }
     assertSame(n2, n1);
@@ -124,7 +127,10 @@ describe("shard: copying over existing rows", () => {
     }
     assert.equal(n2.asks[0]?.subject, "foreshard.node.n3.peer");
     copy(n2, n3);
-    assert.ok(n3.shared.rowsRead > 0 && n3.shared.rowsRead <= 6, `${n3.shared.rowsRead} rows were read`);
+    assert.ok(
+      n3.services.load.rowsRead > 0 && n3.services.load.rowsRead <= 6,
+      `${n3.services.load.rowsRead} rows were read`,
+    );
     assertSame(n2, n1);
   });
 
@@ -141,7 +147,7 @@ describe("shard: copying over existing rows", () => {
         if (n2.asks[0]?.subject === "foreshard.node.n3.peer" && asked++ < timeouts) n2.timeOut();
         else if (n2.letAnswer(n3) + n2.letAnswer(n1) === 0) n2.pass(5);
       }
-      assert.deepEqual([asked, n2.shared.rowsRead >= rows], timeouts > 2 ? [5, true] : [3, false]);
+      assert.deepEqual([asked, n2.services.load.rowsRead >= rows], timeouts > 2 ? [5, true] : [3, false]);
       assertSame(n2, n1);
     });
 
@@ -155,7 +161,10 @@ describe("shard: copying over existing rows", () => {
     n1.tell({ kind: "checkpoint" });
     log.trim(log.records.at(-1)?.seq ?? 0);
     copy(n3, n1);
-    assert.ok(n1.shared.rowsRead > rows && n1.shared.rowsRead < rows + 20, `${n1.shared.rowsRead} rows were read`);
+    assert.ok(
+      n1.services.load.rowsRead > rows && n1.services.load.rowsRead < rows + 20,
+      `${n1.services.load.rowsRead} rows were read`,
+    );
     assertSame(n3, n1);
   });
 
@@ -174,7 +183,7 @@ describe("shard: copying over existing rows", () => {
 
   it("compares all rows on a node that has a fragment's only replica", () => {
     const { n1, n2 } = outdated(changeFew);
-    n2.shared.soleReplicas.add(0);
+    n2.services.parking.noteSoleReplicas(0, true);
     n2.corrupt("k123");
     copy(n2, n1);
     assertSame(n2, n1);

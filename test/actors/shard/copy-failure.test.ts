@@ -22,11 +22,11 @@ describe("shard: a failing copy", () => {
         n2.timeOut();
         n2.pass(100);
       }
-      assert.deepEqual(n2.shared.statuses.get(fragment)?.transfer, { chunks: 0, problem });
+      assert.deepEqual(n2.services.reports.statuses.get(fragment)?.transfer, { chunks: 0, problem });
       assert.deepEqual(warnings, [problem, problem]);
       n2.assign(1, "n1", ["n1"]);
       n2.pass(1000);
       finish(n2, n1);
-      assert.deepEqual([n2.state, n2.shared.statuses.get(fragment)?.transfer], ["following", undefined]);
+      assert.deepEqual([n2.state, n2.services.reports.statuses.get(fragment)?.transfer], ["following", undefined]);
     });
 });

@@ -42,7 +42,7 @@ describe("shard: reading a copy's chunks ahead", () => {
   it("allows the higher rate only if it has a whole core", () => {
     const isOffLoop = (cpuLimit: number | undefined): boolean | undefined => {
       const { n1, ask } = source();
-      n1.shared.cpuLimit = cpuLimit;
+      n1.services.load.cpuLimit = cpuLimit;
       return ask(0, emptyBytes)()?.isOffLoop;
     };
     assert.deepEqual([undefined, 1, 0.5].map(isOffLoop), [true, true, false]);

@@ -150,7 +150,7 @@ describe("shard: copying", () => {
     finish(n2, n1);
     assert.deepEqual([n2.state, n2.rows], ["faulted", 0]);
     assert.deepEqual(
-      n2.shared.incidents.map(({ subtype }) => subtype),
+      n2.services.reports.incidents.map(({ subtype }) => subtype),
       ["copyAbandoned"],
     );
     assert.equal(finish(n2, n1), 0, "it asks for nothing meanwhile");
@@ -168,7 +168,10 @@ describe("shard: copying", () => {
     assert.deepEqual([n2.state, n2.asks.length], ["copying", 0]);
     n2.free = 0;
     n2.pass(2000);
-    assert.deepEqual([n2.state, ...n2.shared.incidents.map(({ subtype }) => subtype)], ["faulted", "copyAbandoned"]);
+    assert.deepEqual(
+      [n2.state, ...n2.services.reports.incidents.map(({ subtype }) => subtype)],
+      ["faulted", "copyAbandoned"],
+    );
   });
 
   it("reads only the records that precede the buffered ones", () => {
@@ -263,7 +266,10 @@ describe("shard: copying", () => {
     assert.ok(first !== undefined);
     assert.equal((first.body as { cursor: Uint8Array }).cursor.length, 0, "from the start");
     finish(n2, n1);
-    assert.ok(n1.shared.rowsRead >= rows && n1.shared.rowsRead < rows + 20, `${n1.shared.rowsRead} rows were read`);
+    assert.ok(
+      n1.services.load.rowsRead >= rows && n1.services.load.rowsRead < rows + 20,
+      `${n1.services.load.rowsRead} rows were read`,
+    );
     assert.deepEqual([n2.state, n2.lsn], ["following", n1.lsn]);
     assertSame(n2, n1);
   });
@@ -321,10 +327,10 @@ describe("shard: copying", () => {
     const rounds = (source: number, destination: number): number => {
       const [floorBytesPerS, ceilingBytesPerS] = [64 * 1024, 64 * 1024];
       const { n1, n2 } = trimmed(1024, { floorBytesPerS, ceilingBytesPerS, relaxedFloorBytesPerS: 8 * 1024 });
-      [n1.shared.utilization, n2.shared.utilization] = [source, destination];
-      n1.shared.pacer = new MovePacer();
-      n1.shared.pacer.replied(1000, 100);
-      n1.shared.pacer.closeWindow(true, 100);
+      [n1.services.load.utilization, n2.services.load.utilization] = [source, destination];
+      n1.services.load.pacer = new MovePacer();
+      n1.services.load.pacer.replied(1000, 100);
+      n1.services.load.pacer.closeWindow(true, 100);
       let round = 0;
       for (; n2.state === "copying" && round < 20_000; round++) {
         n2.letAnswer(n1);

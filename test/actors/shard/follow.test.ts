@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { defaultCopyBounds } from "../../../src/data/fragment/copy-rate.js";
-import { type FakeLog, finish, get, Node, put, servingAlone } from "./replica-world.js";
+import { type FakeLog, finish, fragment, get, Node, put, servingAlone } from "./replica-world.js";
 
 describe("shard: catching up with a long log", () => {
   function long(): { log: FakeLog; n1: Node; n2: Node } {
@@ -153,26 +153,30 @@ describe("shard: selecting the source of a copy", () => {
   it("selects the least busy complete replica", () => {
     const { n1, n2, n3 } = long();
     assert.deepEqual(asked(n2), ["n1 position", "n3 position"]);
-    n3.shared.cpuUse = 0.9;
-    n1.shared.cpuUse = 0.4;
+    n3.services.load.cpuUse = 0.9;
+    n1.services.load.cpuUse = 0.4;
     for (const peer of [n1, n3]) n2.letAnswer(peer);
     assert.deepEqual(asked(n2), ["n1 copy"]);
   });
 
   it("prefers a peer that sends it no other copy, and counts its own copy until it ends", () => {
     const { n1, n2, n3 } = long();
-    n1.shared.cpuUse = 0.9;
-    n2.shared.copySources.set(999, "n3");
+    n1.services.load.cpuUse = 0.9;
+    const { reports } = n2.services;
+    const status = reports.statuses.get(fragment);
+    assert.ok(status !== undefined);
+    reports.publish({ ...status, fragment: 999 }, false, "n3");
+    const copies = () => ["n3", "n1"].map((node) => reports.copiesFrom(node));
     for (const peer of [n1, n3]) n2.letAnswer(peer);
-    assert.deepEqual([...n2.shared.copySources.values()], ["n3", "n1"]);
+    assert.deepEqual(copies(), [1, 1]);
     n2.letAnswer(n1);
-    assert.deepEqual([n2.lsn, [...n2.shared.copySources.values()]], [n1.lsn, ["n3"]]);
+    assert.deepEqual([n2.lsn, copies()], [n1.lsn, [1, 0]]);
   });
 
   it("prefers a follower if CPU use is similar", () => {
     const { n1, n2, n3 } = long();
-    n3.shared.cpuUse = 0.42;
-    n1.shared.cpuUse = 0.4;
+    n3.services.load.cpuUse = 0.42;
+    n1.services.load.cpuUse = 0.4;
     for (const peer of [n1, n3]) n2.letAnswer(peer);
     assert.deepEqual(asked(n2), ["n3 copy"]);
   });

@@ -54,7 +54,7 @@ describe("shard: indexes", () => {
     assert.deepEqual(n1.indexFaults(), []);
     assert.equal(looked(n1, { n: 7 }), 10);
     assert.deepEqual(found(n1, { n: 7 }), ["k1", ...before.filter((key) => key !== "k7")].sort());
-    assert.deepEqual(n1.shared.statuses.get(16)?.indexes, [{ index: 1, isWhole: true, rows: 999 }]);
+    assert.deepEqual(n1.services.reports.statuses.get(16)?.indexes, [{ index: 1, isWhole: true, rows: 999 }]);
   });
 
   it("return pages in key order in both directions, and support value ranges", () => {
@@ -75,8 +75,7 @@ describe("shard: indexes", () => {
     n1.assign(1, "n1", []);
     n1.exec(put("a", 1));
     assert.equal(n1.outcome(n1.exec(write("insert", "a", {}, "rejected"))), "EXISTS");
-    n1.index();
-    n1.shared.indexes.clear();
+    n1.dropIndexes();
     n1.assign(2, "n2", ["n2"]);
     n2.assign(2, "n2", []);
     n2.exec(put("a", 2));
@@ -139,11 +138,11 @@ describe("shard: indexes", () => {
     n1.assign(2, "n1", []);
     n1.lease(1e9);
     n1.pass(20);
-    assert.deepEqual([n1.shared.indexRun?.entries.count, n1.entries], [1024, 0]);
+    assert.deepEqual([n1.services.indexes.run?.entries.count, n1.entries], [1024, 0]);
     n1.exec(put("k1", -1), put("k10", 10, "unchanged"), put("k100", -1), put("k999", -1));
     n1.exec(put("k100", 0, "restored"));
     n1.pass(200);
-    assert.deepEqual([n1.indexFaults(), n1.entries, n1.shared.indexRun], [[], 4200, undefined]);
+    assert.deepEqual([n1.indexFaults(), n1.entries, n1.services.indexes.run], [[], 4200, undefined]);
   });
 
   it("are built during a copy", () => {
@@ -232,7 +231,7 @@ describe("shard: unique indexes", () => {
       n1.index(byMail);
       n1.assign(1, "n1", []);
       n1.pass(1000);
-      const clash = n1.shared.statuses.get(16)?.indexes?.[0]?.clash;
+      const clash = n1.services.reports.statuses.get(16)?.indexes?.[0]?.clash;
       assert.match(clash ?? "", new RegExp(`^rows "k0" and "${second}" have the same mail$`));
     }
   });

@@ -14,11 +14,11 @@ describe("shard: state that must not outlive its purpose", () => {
 
   it("a demoted primary passes on its turn to backfill unique indexes", () => {
     const { n1 } = servingAlone();
-    const { active, waiting } = n1.shared.claimTurns;
-    active.set(fragment, n1.clockMs + 15_000);
-    waiting.set(99, "other");
+    const { permits } = n1.services.indexes;
+    const granted = [fragment, 98, 99].map((one) => permits.take(one, "other", n1.clockMs));
+    assert.deepEqual(granted, [true, true, false]);
     n1.assign(2, "n2", ["n2"]);
-    assert.deepEqual([...active.keys()], [99]);
+    assert.deepEqual([permits.isHeldBy(fragment), permits.isHeldBy(99)], [false, true]);
   });
 
   it("a replica that is being replaced does not report the digests of its old rows", () => {

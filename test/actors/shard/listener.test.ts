@@ -29,11 +29,12 @@ describe("shard: fast path for log records", () => {
   it("applies neither out-of-order nor duplicate records", () => {
     const { n2, marker, first, second } = written();
     n2.deliver(marker);
-    const [, listener] = [...n2.shared.listeners][0] ?? [];
-    assert.equal(listener?.(second, n2.clockMs), undefined);
+    const listener = n2.port?.deliver;
+    assert.ok(listener !== undefined);
+    assert.equal(listener(second, n2.clockMs), undefined);
     assert.equal(n2.deliver(first), true);
-    assert.equal(listener?.(first, n2.clockMs), undefined);
-    assert.equal(listener?.({ ...second, bytes: second.bytes.map((byte) => byte ^ 1) }, n2.clockMs), undefined);
+    assert.equal(listener(first, n2.clockMs), undefined);
+    assert.equal(listener({ ...second, bytes: second.bytes.map((byte) => byte ^ 1) }, n2.clockMs), undefined);
     assert.deepEqual([n2.sees("a"), n2.sees("b")], [{ n: 1 }, "no row"]);
   });
 

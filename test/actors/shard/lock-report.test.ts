@@ -10,8 +10,8 @@ const prepare = (age: number, key: string): Op => {
   const home = { table: "t", tableId: 1, position: at(key) };
   return { ...op, phase: { kind: "prepare", id: idOf(age), home, others: [] } };
 };
-const held = ({ shared, clockMs }: Node) =>
-  (shared.holders.get(fragment)?.rows(clockMs) ?? []).map(({ position, ...row }) => ({
+const held = ({ port, clockMs }: Node) =>
+  (port?.lockedRows(clockMs) ?? []).map(({ position, ...row }) => ({
     ...row,
     key: Buffer.from(position).toString("latin1").slice(1, 2),
   }));
@@ -35,7 +35,7 @@ describe("shard: row locks", () => {
   it("rejects new transactions during a pause, and reports when running ones have finished", () => {
     const { n1 } = servingAlone();
     n1.lease(10_000);
-    const isQuiet = (): boolean | undefined => n1.shared.holders.get(fragment)?.isQuiet(n1.clockMs);
+    const isQuiet = (): boolean | undefined => n1.port?.isQuiet(n1.clockMs);
     const stateOf = (job: number): unknown => {
       const result = n1.result(job);
       return result?.op === "write" ? result.vote?.state : result;
@@ -44,7 +44,7 @@ describe("shard: row locks", () => {
     const first = n1.exec(prepare(9, "a"));
     assert.equal(isQuiet(), false, "the prepare is in flight");
     n1.release();
-    n1.shared.pausedUntilMs = n1.clockMs + 100;
+    n1.services.gates.pause("backup", 100, n1.clockMs);
     assert.deepEqual([stateOf(first), stateOf(n1.exec(prepare(9, "a"))), isQuiet()], ["held", "held", false]);
     assert.equal(stateOf(n1.exec(prepare(8, "b"))), "busy");
     const end = put("a", 9);

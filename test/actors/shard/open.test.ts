@@ -208,7 +208,7 @@ describe("shard: opening", () => {
     assert.equal(n2.state, "faulted");
     assert.deepEqual(n2.incidents, ["logGap refused"], "said once");
     assert.match(
-      n2.shared.incidents[0]?.note ?? "",
+      n2.services.reports.incidents[0]?.note ?? "",
       new RegExp(`fragment ${fragment} reached at least LSN 7.*unreachable replicas on n1`),
     );
     assert.equal(n2.outcome(read), "waiting");

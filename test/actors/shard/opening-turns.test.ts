@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { maxTurns, OpeningTurns } from "../../../actors/shard/opening-turns.js";
+import { maxTurns, OpeningTurns } from "../../../actors/shard/services/opening-turns.js";
 import type { ReplicaStatus } from "../../../src/api/protocol/control.js";
 
 describe("the turns of opening replicas", () => {

@@ -99,7 +99,7 @@ describe("shard: an outdated follower", () => {
     const row = { key: rowKey(old.prefix, at("z")), value: n1.store.get(rowKey(old.prefix, at("a"))) };
     n2.store.commit({ kind: "commit", writes: [metadataWrite(own), metadataWrite(old), row] });
     n2.restart();
-    n2.shared.retired.add(merged);
+    n2.services.merges.retire(merged);
     assert.ok(n2.stores("z"));
     n2.assign(1, "n1", ["n1"], { reshaped: true });
     finish(n2, n1);
@@ -111,7 +111,7 @@ describe("shard: an outdated follower", () => {
     const { log, n1 } = servingAlone();
     n1.exec(put("a", 1));
     const n2 = new Node("n2", log);
-    n2.shared.retired.add(merged);
+    n2.services.merges.retire(merged);
     n2.assign(1, "n1", ["n1"], { reshaped: true });
     assert.deepEqual([n2.state, n2.reports.includes("reshaped")], ["copying", false]);
     finish(n2, n1);

@@ -38,7 +38,7 @@ function moving(pair: readonly string[], clusterVersion = protocolVersion) {
     const isReady = (answer: unknown): boolean => (answer as { digest: DigestAnswer }).digest.state === "ready";
     return all.filter((node) => isReady(node.answerTo(ask))).map(({ id }) => id);
   }
-  return { n1, n3, compare, rowsRead: () => all.map(({ shared }) => shared.rowsRead) };
+  return { n1, n3, compare, rowsRead: () => all.map(({ services }) => services.load.rowsRead) };
 }
 
 describe("shard: comparing the source and destination of a move", () => {

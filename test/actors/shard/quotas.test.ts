@@ -24,7 +24,7 @@ class Cluster {
   setQuota(limits: Pick<Quota, "rows" | "bytes">): void {
     this.quotas.set(group, { group, keys: [this.keys], ...limits });
     for (const node of this.nodes) {
-      node.shared.quotas.declare([...this.quotas.values()]);
+      node.services.quotas.declare([...this.quotas.values()]);
       node.tell({ kind: "pump" });
     }
   }
@@ -33,8 +33,8 @@ class Cluster {
     for (let left = ms; left > 0; left -= 20)
       for (const [index, node] of this.nodes.entries()) {
         node.pass(20);
-        const { quotas, owned } = node.shared;
-        const { stored, freeing } = usageOf(owned);
+        const { quotas, reports } = node.services;
+        const { stored, freeing } = usageOf(reports.quotaUsage);
         const { groups, marks } = quotas.report(stored, false, freeing);
         quotas.hear(this.shares.answer(`n${index}`, "i", groups, this.quotas, true, node.clockMs), marks, node.clockMs);
       }

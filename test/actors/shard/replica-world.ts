@@ -2,10 +2,9 @@
 // Appends and log reads complete immediately by default. Peer requests wait until the test answers them.
 
 import assert from "node:assert/strict";
-import type { LoadRequest } from "../../../actors/shard/jobs.js";
-import { createSharedState } from "../../../actors/shard/shared-state.js";
-import type { Assignment, ShardMessage, ShardReport, SharedState } from "../../../actors/shard/state.js";
-import { createShard } from "../../../actors/shard.js";
+import type { Assignment, LoadRequest, ShardMessage, ShardReport } from "../../../actors/shard/core/messages.js";
+import { createServices, type Services } from "../../../actors/shard/services/index.js";
+import { createShard, type ShardPort } from "../../../actors/shard.js";
 import type { ReplicaStatus } from "../../../src/api/protocol/control.js";
 import { decodePeerRequest } from "../../../src/api/protocol/peer.js";
 import { defaultTiming } from "../../../src/base/config/limits.js";
@@ -192,7 +191,8 @@ export class Node implements World {
   clockMs = 1000;
   /** Duration of a log read. */
   readMs = 0;
-  shared: SharedState;
+  services: Services;
+  port: ShardPort | undefined;
   asks: Ask[] = [];
   /** Outcomes of the next appends. Later ones are stored. */
   readonly appendOutcomes: AppendFault[] = [];
@@ -207,7 +207,7 @@ export class Node implements World {
     private readonly copyBounds = defaultCopyBounds,
     private readonly firstLsn?: number,
   ) {
-    this.shared = createSharedState();
+    this.services = createServices(this.store);
     this.kernel = this.boot();
   }
 
@@ -239,7 +239,7 @@ export class Node implements World {
     this.timers.clear();
     this.asks = [];
     this.held.length = 0;
-    this.shared = createSharedState();
+    this.services = createServices(this.store);
     if (this.defs.length > 0) this.index(...this.defs);
     this.kernel = this.boot();
   }
@@ -281,15 +281,10 @@ export class Node implements World {
       timing: defaultTiming,
       copyBounds: this.copyBounds,
     };
-    kernel.spawn(
-      "shard",
-      createShard(
-        config,
-        { store: this.store, hash: testHash, shared: this.shared, sharedWriter: () => sharedWriter },
-        prefix,
-        everything,
-      ) as Actor,
-    );
+    const wiring = { ...this.services, store: this.store, hash: testHash, sharedWriter: () => sharedWriter };
+    const shard = createShard(config, wiring, prefix, everything);
+    this.port = shard.port;
+    kernel.spawn("shard", shard as Actor);
     kernel.deliver("shard", { kind: "start" });
     return kernel;
   }
@@ -421,7 +416,12 @@ export class Node implements World {
   /** The table has these indexes from the next assignment on. */
   index(...defs: IndexDef[]): void {
     this.defs = defs;
-    this.shared.indexes.set(tablePrefix(0, table.id), prepareIndexes(defs));
+    this.services.indexes.define(tablePrefix(0, table.id), prepareIndexes(defs));
+  }
+  /** As `index()`, but as a node does it for a table without indexes. */
+  dropIndexes(): void {
+    this.defs = [];
+    this.services.indexes.define(tablePrefix(0, table.id), undefined);
   }
   /** Index inconsistencies of a local replica, or undefined if the replica does not exist. */
   indexFaults(of = fragment): string[] | undefined {
@@ -469,7 +469,7 @@ export class Node implements World {
     this.tell({ kind: "assign", assignment });
   }
   lease(forMs: number): void {
-    this.shared.leaseUntilMs[0] = this.clockMs + forMs;
+    this.services.leases.set(0, this.clockMs + forMs);
   }
 
   /** Submits operations and returns their job id. */
@@ -511,7 +511,7 @@ export class Node implements World {
   }
   /** Delivers a record as the node does. Returns true if the fast path handled it. */
   deliver(record: LogRecord): boolean {
-    const effects = this.shared.listeners.get(fragment)?.(record, this.clockMs);
+    const effects = this.port?.deliver(record, this.clockMs);
     if (effects === undefined) this.tell({ kind: "record", record });
     for (const effect of effects ?? []) this.perform("node", effect as Outward);
     return effects !== undefined;
@@ -547,17 +547,16 @@ export class Node implements World {
 
   /** The status reported to the leader after a durability check. */
   private get told(): ReplicaStatus | undefined {
-    const seq = this.shared.advanced.get(fragment);
-    this.shared.advanced.delete(fragment);
+    const seq = this.services.reports.takeAdvanced().get(fragment);
     if (seq !== undefined) this.tell({ kind: "durable", seq });
-    return this.shared.statuses.get(fragment);
+    return this.services.reports.statuses.get(fragment);
   }
   get rows(): number | undefined {
     return this.told?.rows;
   }
   /** `opening`, `serving`, `faulted` and so on, as reported to the leader. */
   get state(): string | undefined {
-    return this.shared.statuses.get(fragment)?.state;
+    return this.services.reports.statuses.get(fragment)?.state;
   }
   is(state: string): boolean {
     return this.state === state;
@@ -585,16 +584,16 @@ export class Node implements World {
   }
   /** Whether rows are missing here. */
   get sparse(): boolean | undefined {
-    return this.shared.statuses.get(fragment)?.sparse;
+    return this.services.reports.statuses.get(fragment)?.sparse;
   }
   get verified(): unknown {
-    return this.shared.statuses.get(fragment)?.verified;
+    return this.services.reports.statuses.get(fragment)?.verified;
   }
   get lsn(): number | undefined {
     return this.told?.lsn;
   }
   get incidents(): string[] {
-    return this.shared.incidents.map(({ what, outcome }) => `${what} ${outcome}`);
+    return this.services.reports.incidents.map(({ what, outcome }) => `${what} ${outcome}`);
   }
 }
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ScanScheduler } from "../../../actors/shard/scan-scheduler.js";
+import { ScanScheduler } from "../../../actors/shard/services/scan-scheduler.js";
 import type { Effects } from "../../../src/base/kernel/effect.js";
 
 const idsOf = (effects: Effects): number[] =>

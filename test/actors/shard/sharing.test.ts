@@ -149,7 +149,7 @@ describe("shard: shared messages of the log", () => {
 
   it("retains the log from its anchor until the leader requests a checkpoint", () => {
     const { n1 } = sharing();
-    const kept = () => [n1.lsn, n1.shared.statuses.get(16)?.durableSeq];
+    const kept = () => [n1.lsn, n1.services.reports.statuses.get(16)?.durableSeq];
     assert.deepEqual(kept(), [4, 3]);
     n1.tell({ kind: "scrubLog" });
     n1.tell({ kind: "checkpoint" });

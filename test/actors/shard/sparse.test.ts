@@ -225,7 +225,7 @@ describe("shard: a sparse replica", () => {
       [{ n: -1 }, "no row", { n: 3 }, { n: 1 }],
     );
     assert.equal(counted(n2.result(n2.exec(count))), rows);
-    assert.equal(n2.shared.statuses.get(16)?.rows, rows);
+    assert.equal(n2.services.reports.statuses.get(16)?.rows, rows);
     log.trim(log.records.at(-1)?.seq ?? 0);
     const n4 = new Node("n4", log);
     n4.assign(2, "n2", ["n2"]);

@@ -25,7 +25,7 @@ function build(node: Node, index: IndexDef, epoch = 1): void {
 }
 
 function verdict(node: Node): string {
-  const [status] = node.shared.statuses.get(fragment)?.indexes ?? [];
+  const [status] = node.services.reports.statuses.get(fragment)?.indexes ?? [];
   assert.ok(status !== undefined);
   return status.clash !== undefined ? "clash" : status.isWhole ? "ready" : "building";
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { WriteThrottle } from "../../../actors/shard/write-throttle.js";
+import { WriteThrottle } from "../../../actors/shard/log/throttle.js";
 
 const tickMs = 10;
 
