@@ -109,9 +109,10 @@ function onlyChecks({ shards }: NodeState, { fragment, ops }: FragmentOps): bool
 
 function loadFault(state: NodeState, exec: ExecRequest, headroom: number): Fault | undefined {
   const count = countOf(exec);
+  const { bufferBytes = limits.nodeBytes } = state.config;
   const full =
     state.opsUnderWay > 0 &&
-    (state.opsUnderWay + count > headroom * limits.nodeOps || state.bytesUnderWay > headroom * limits.nodeBytes);
+    (state.opsUnderWay + count > headroom * limits.nodeOps || state.bytesUnderWay > headroom * bufferBytes);
   if (full)
     return fault(
       "OVERLOADED",

@@ -83,6 +83,8 @@ export interface NodeConfig extends HostSettings {
   /** Absent: each user is a group. */
   readonly clientGroups?: ClientGroups;
   readonly verify?: VerifyRate;
+  /** Maximum bytes of outstanding operations. Default: `limits.nodeBytes`. */
+  readonly bufferBytes?: number;
   /**
    * Fixes how much work is admitted at a time, and the pause after it. Work takes no time in the simulator, so requests
    * would otherwise never queue there.

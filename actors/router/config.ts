@@ -18,6 +18,8 @@ export interface RouterConfig extends HostSettings {
   readonly isBackup?: boolean;
   /** Maximum requests in flight. Default: `limits.routerRequests`. */
   readonly maxRequests?: number;
+  /** Maximum bytes of requests and replies in flight. Default: `limits.routerBytes`. */
+  readonly bufferBytes?: number;
   /** Client group by user. By default, each user is a separate group. */
   readonly clientGroups?: ClientGroups;
 }

@@ -145,6 +145,7 @@ const requestsPerSweepMs = 128;
 
 export interface TrackerLimits {
   readonly maxRequests?: number;
+  readonly bufferBytes?: number;
   /** Rate limit per user. */
   readonly userPerSecond?: number;
   /** The router does not follow the ledger, so a table may have been altered or recreated without its knowledge. */
@@ -152,7 +153,12 @@ export interface TrackerLimits {
 }
 
 export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimits = {}): RequestTracker {
-  const { maxRequests = limits.routerRequests, userPerSecond, cachesTables = false } = rules;
+  const {
+    maxRequests = limits.routerRequests,
+    bufferBytes = limits.routerBytes,
+    userPerSecond,
+    cachesTables = false,
+  } = rules;
   const maxInFlight = Math.max(1, Math.floor(maxRequests * limits.userShare));
   /** Requests in flight by user. Those without a user come from the cluster or from within a client. */
   const held = new Map<string, number>();
@@ -210,13 +216,11 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
 
   return {
     hasRoom: (user) =>
-      open.size < maxRequests &&
-      bytes + limits.requestBytes <= limits.routerBytes &&
-      (held.get(user) ?? 0) < maxInFlight,
+      open.size < maxRequests && bytes + limits.requestBytes <= bufferBytes && (held.get(user) ?? 0) < maxInFlight,
     admit(from, caller, context) {
       const reserve = maxRequests * reserveShare * caller.reserveAccess;
       if (open.size >= maxRequests + reserve) return overloaded("requests");
-      if (bytes + emptyRequestBytes > limits.routerBytes) return overloaded("bytes");
+      if (bytes + emptyRequestBytes > bufferBytes) return overloaded("bytes");
       const refused = caller.user === "" ? undefined : chargeUser(caller.user, reserve, context.nowMs);
       if (refused !== undefined) return { ok: false, fault: refused };
       const pending = new PendingRequest(admitted++, from, caller, context.nowMs + limits.defaultDeadlineMs);
@@ -231,7 +235,7 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
       earliestMs = Math.min(earliestMs, pending.deadlineMs);
     },
     reserveBytes(pending, more) {
-      pending.lacksMemory = bytes + more > limits.routerBytes;
+      pending.lacksMemory = bytes + more > bufferBytes;
       if (pending.finished || pending.lacksMemory) return false;
       pending.bytes += more;
       bytes += more;

@@ -7,7 +7,6 @@
 import { randomInt, randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { setBufferLimits } from "../../src/base/config/limits.js";
 import type { Message } from "../../src/base/kernel/context.js";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { seededRandom } from "../../src/base/kernel/random.js";
@@ -74,13 +73,13 @@ const stopLimitMs = 1000;
 const reconnectLimitMs = 30_000;
 const threadAccounts = new ThreadAccounts();
 
-export async function startHost(spec: HostSpec, compose: Compose = roles[spec.role]): Promise<Result<Host>> {
+export async function startHost(planned: HostSpec, compose: Compose = roles[planned.role]): Promise<Result<Host>> {
   // A host in a control group of its own may have less memory than the supervisor planned with.
   const [limitMiB, alone] = [memoryLimitMiB(), { nodes: 1, routers: 0, natsServers: 0 }];
-  const shortage = spec.role === "node" ? memoryError(limitMiB, alone) : undefined;
+  const shortage = planned.role === "node" ? memoryError(limitMiB, alone) : undefined;
   if (shortage !== undefined) return fail("CONFIG", shortage);
-  if (spec.bufferBytes !== undefined)
-    setBufferLimits(Math.min(spec.bufferBytes, planMemory(limitMiB, alone).bufferBytes));
+  const { bufferBytes } = planMemory(limitMiB, alone);
+  const spec = (planned.bufferBytes ?? 0) > bufferBytes ? { ...planned, bufferBytes } : planned;
   const log = openLog(
     { level: spec.logLevel ?? "info", ...(spec.logToFile ? { file: join(spec.dataDir, "host.log") } : {}) },
     { host: spec.id, role: spec.role },
@@ -123,8 +122,8 @@ async function openAndRun(spec: HostSpec, compose: Compose, log: OpenLog): Promi
 async function storeOf(spec: HostSpec, log: Log): Promise<Result<NodeStore | undefined>> {
   if (spec.role !== "node") return ok(undefined);
   const { openStore } = await import("../store/store.js");
-  const { backgroundMiBPerSecond: rate } = spec;
-  const io = rate === undefined ? {} : { backgroundBytesPerSecond: rate * 2 ** 20 };
+  const { backgroundMiBPerSecond: rate, bufferBytes } = spec;
+  const io = { bufferBytes, backgroundBytesPerSecond: rate === undefined ? undefined : rate * 2 ** 20 };
   return openStore(join(spec.dataDir, "store"), randomUUID, spec.compaction === false ? undefined : { log }, io);
 }
 

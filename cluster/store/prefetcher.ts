@@ -1,6 +1,5 @@
 // Answers whether the reads of actors are cached, and loads them. Buffered commits need no pages.
 
-import { limits } from "../../src/base/config/limits.js";
 import type { StoreRead, StoreSpan } from "../../src/base/kernel/effect.js";
 import type { Disk } from "./disk.js";
 import { hasClears, isBuffered, keyBytes, keyRangeOf, type Layer, unclearedParts, untouched } from "./overlay.js";
@@ -13,8 +12,8 @@ const residentKeyspaces = [0x01, 0x02, 0x04, 0x06, 0x08, 0x0b, 0x0c];
 const startupKeyspaces = [0x03, 0x09];
 const allEntries: SearchOptions = {};
 
-export function loadStartupKeys({ loader }: Disk): Promise<void> {
-  return loader.load([...residentKeyspaces, ...startupKeyspaces].map(spanOfKeyspace), allEntries);
+export function loadStartupKeys({ loader }: Disk, maxBytes: number): Promise<void> {
+  return loader.load(spansOf([...residentKeyspaces, ...startupKeyspaces], maxBytes), allEntries);
 }
 
 export class Prefetcher {
@@ -23,6 +22,7 @@ export class Prefetcher {
   constructor(
     private readonly disk: () => Disk,
     private readonly layers: () => readonly Layer[],
+    private readonly maxResidentBytes: number,
   ) {}
 
   isCached(read: StoreRead): boolean {
@@ -44,7 +44,7 @@ export class Prefetcher {
   async refresh(): Promise<void> {
     if (performance.now() - this.refreshedAtMs < tuning.cache.refreshMs) return;
     this.refreshedAtMs = performance.now();
-    await this.disk().loader.load(residentKeyspaces.map(spanOfKeyspace), allEntries);
+    await this.disk().loader.load(spansOf(residentKeyspaces, this.maxResidentBytes), allEntries);
   }
 
   private storedParts(read: StoreRead): readonly StoreRead[] {
@@ -61,7 +61,9 @@ export class Prefetcher {
   }
 }
 
-function spanOfKeyspace(keyspace: number): StoreSpan {
-  const [from, to] = [Uint8Array.of(keyspace), Uint8Array.of(keyspace + 1)];
-  return { from, to, reverse: false, maxEntries: Number.POSITIVE_INFINITY, maxBytes: limits.storeBufferBytes };
+function spansOf(keyspaces: readonly number[], maxBytes: number): StoreSpan[] {
+  return keyspaces.map((keyspace) => {
+    const [from, to] = [Uint8Array.of(keyspace), Uint8Array.of(keyspace + 1)];
+    return { from, to, reverse: false, maxEntries: Number.POSITIVE_INFINITY, maxBytes };
+  });
 }

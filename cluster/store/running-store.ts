@@ -7,7 +7,6 @@
 // - A snapshot contains exactly the commits made before it was requested. Later ones stay in the overlay until
 //   `release`, or for at most `holdMs`.
 
-import { limits } from "../../src/base/config/limits.js";
 import { type Fault, fault } from "../../src/base/kernel/fault.js";
 import { InvariantViolation, invariant } from "../../src/base/kernel/invariant.js";
 import type { Space } from "../../src/data/fragment/store.js";
@@ -40,13 +39,10 @@ const soonMs = 10;
 const layerEntries = 24_000;
 const layerBytes = 16 * 1024 * 1024;
 /**
- * Time and size limits on delaying disk writes for a snapshot reader (a new thread takes a second on a busy machine). A
+ * Time limit on delaying disk writes for a snapshot reader (a new thread takes a second on a busy machine). A
  * reader that opens too late detects this by the LSN.
  */
 const holdMs = 5_000;
-const heldBytes = (): number => limits.storeBufferBytes / 2;
-/** Bytes that may be buffered while the disk is full, before followers stop applying log records. */
-const maxStalledBytes = (): number => limits.storeBufferBytes / 2;
 const closeTimeoutMs = 10_000;
 const noSpace = fault("UNAVAILABLE", "the disk is full; free space, then try again");
 
@@ -54,11 +50,15 @@ export interface Startup {
   readonly compaction: CompactionOptions | undefined;
   /** The copy of a compaction that the last run did not finish. */
   readonly copy: CompactCopy | "discarded" | undefined;
+  readonly bufferBytes: number;
 }
 
 export function runStore(writer: Writer, { storeId, bootCount }: Identity, startup: Startup): NodeStore {
   const { context } = writer.disk;
   const { dir, io } = context;
+  const { bufferBytes } = startup;
+  /** What may be buffered for a snapshot reader, or while the disk is full before followers stop applying records. */
+  const maxDelayedBytes = bufferBytes / 2;
   /** Batches of buffered commits, oldest first. The last takes new commits; the first is flushed during `writing`. */
   const layers: Layer[] = [new Layer()];
   /** An empty batch with the memory of the last one that was flushed. */
@@ -91,18 +91,18 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
   const compactor = new Compactor({ dir, writer, exclusively, unobserved, breakDown }, startup.compaction);
   const upkeep = new Upkeep({ writer, exclusively, breakDown, isStopped: () => closing || failure !== undefined });
   const overlay = (): readonly Layer[] => (writer.cleared.empty ? layers : [writer.cleared, ...layers]);
-  const prefetcher = new Prefetcher(() => writer.disk, overlay);
+  const prefetcher = new Prefetcher(() => writer.disk, overlay, bufferBytes);
 
   function space(): Space {
     const isDiskFull = isStalled || freeBytes() < minFreeBytes;
     if (isDiskFull !== wasFull) onSpace(isDiskFull);
     wasFull = isDiskFull;
     if (!isDiskFull) return "ok";
-    return isStalled && waitingBytes() > maxStalledBytes() ? "exhausted" : "full";
+    return isStalled && waitingBytes() > maxDelayedBytes ? "exhausted" : "full";
   }
   /** Never on a full disk, as that would also stop reads and metadata updates; `space` limits the backlog then. */
   function needsBackpressure(): boolean {
-    return !isStalled && waitingBytes() > limits.storeBufferBytes;
+    return !isStalled && waitingBytes() > bufferBytes;
   }
   function waitingBytes(): number {
     return layers.reduce((sum, layer) => sum + layer.bytes, 0);
@@ -116,7 +116,7 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
   /** In a large file, nearly every entry changes a page of its own. */
   function maxEntries(): number {
     const { usedBytes, file } = writer.disk;
-    const dirtyBytes = Math.max(tuning.minDirtyBytes, limits.storeBufferBytes);
+    const dirtyBytes = Math.max(tuning.minDirtyBytes, bufferBytes);
     return usedBytes <= dirtyBytes ? layerEntries : Math.min(layerEntries, dirtyBytes / file.meta.pageBytes);
   }
   function addLayer(): Layer {
@@ -308,7 +308,7 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
         if (dones === undefined) waiting.set(layer, [done]);
         else dones.push(done);
       }
-      if (holds.size > 0 && waitingBytes() > heldBytes()) for (const release of [...holds]) release();
+      if (holds.size > 0 && waitingBytes() > maxDelayedBytes) for (const release of [...holds]) release();
       isAwaited ||= soon;
       schedule(soon || isFull());
     },

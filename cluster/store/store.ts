@@ -2,6 +2,7 @@
 
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { limits } from "../../src/base/config/limits.js";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { syncFolder } from "../platform/durable-file.js";
 import { loadHash } from "../platform/hash.js";
@@ -26,6 +27,8 @@ export type { NodeStore, Snapshot, StoreStats } from "./node-store.js";
 export interface IoOptions {
   /** The rate of background work on the disk while no request waits for it. */
   readonly backgroundBytesPerSecond?: number | undefined;
+  /** Writes that the store buffers before it applies backpressure. */
+  readonly bufferBytes?: number | undefined;
 }
 
 const minBytesToCreate = 1024 * 1024;
@@ -39,7 +42,7 @@ export async function openStore(
   dir: string,
   drawId: () => string,
   compaction?: CompactionOptions,
-  { backgroundBytesPerSecond }: IoOptions = {},
+  { backgroundBytesPerSecond, bufferBytes = limits.storeBufferBytes }: IoOptions = {},
 ): Promise<Result<NodeStore>> {
   let disk: Disk | undefined;
   let copy: CompactCopy | "discarded" | undefined;
@@ -50,7 +53,7 @@ export async function openStore(
     if (!checked.ok) return checked;
     const io = new IoAccount(IoBudget.of(backgroundBytesPerSecond));
     disk = openDisk({ dir, io, zstd: await loadZstd(), onDamage: () => undefined });
-    await loadStartupKeys(disk);
+    await loadStartupKeys(disk, bufferBytes);
     const writer = new Writer(disk, new StoreDigests(await loadHash()));
     const identity = readIdentity((key) => writer.disk.db.get(key), dir, drawId);
     if (!identity.ok) return await disk.close().then(() => identity);
@@ -61,7 +64,7 @@ export async function openStore(
     // LMDB syncs its file, but not the new names.
     if (identity.value.bootCount === 1) for (const folder of [dir, dirname(dir)]) await syncFolder(folder);
     if (!canInspectCache) compaction?.log("warn", "blockingReads", { why: blockingReads });
-    return ok(runStore(writer, identity.value, { compaction, copy }));
+    return ok(runStore(writer, identity.value, { compaction, copy, bufferBytes }));
   } catch (error) {
     if (copy instanceof CompactCopy) await copy.close();
     await disk?.close();

@@ -78,6 +78,14 @@ describe("Imports", () => {
     );
   });
 
+  it("of the limits are only read", () => {
+    const writers = [...sources].filter(([, text]) => /(Object\.assign|Reflect\.set)\(limits\b/.test(text));
+    assert.deepEqual(
+      writers.map(([file]) => file),
+      [],
+    );
+  });
+
   it("point from tools to scripts to cluster to actors to src", () => {
     const layerOf = (file: string) => layers.indexOf(file.split("/")[0] ?? "");
     const upwards = [...imports].flatMap(([file, targets]) =>
@@ -91,7 +99,9 @@ describe("The owners of a shard's state", () => {
   const root = "actors/shard";
   const folderOf = (file: string) => new RegExp(`^${root}/([^/]+)/`).exec(file)?.[1];
   // Every owner may use all of `core`, which holds no owner's state.
-  const folders = [...new Set([...sources.keys()].flatMap((file) => folderOf(file) ?? []))].filter((one) => one !== "core");
+  const folders = [...new Set([...sources.keys()].flatMap((file) => folderOf(file) ?? []))].filter(
+    (one) => one !== "core",
+  );
   const owners = folders.filter((folder) => folder !== "services");
   const stateKeys = (text: string) => [...text.matchAll(/const (\$\w+) = Symbol\(/g)].map(([, name = ""]) => name);
 
@@ -106,7 +116,9 @@ describe("The owners of a shard's state", () => {
   }
 
   it("are imported only through their interfaces, and a planted bypass is detected", () => {
-    const planted: Graph = new Map([[`${root}/reads/read.ts`, new Set([`${root}/log/index.ts`, `${root}/log/state.ts`])]]);
+    const planted: Graph = new Map([
+      [`${root}/reads/read.ts`, new Set([`${root}/log/index.ts`, `${root}/log/state.ts`])],
+    ]);
     assert.deepEqual(bypasses(planted), [`${root}/reads/read.ts -> ${root}/log/state.ts`]);
     assert.deepEqual(bypasses(imports), []);
   });
@@ -116,6 +128,9 @@ describe("The owners of a shard's state", () => {
       const own = [...sources].filter(([file]) => folderOf(file) === owner);
       assert.ok(own.flatMap(([, text]) => stateKeys(text)).length > 0, "the owner has no private state");
       const exported: object = await import(`../../${root}/${owner}/index.js`);
-      assert.deepEqual(Object.entries(exported).filter(([, value]) => typeof value === "symbol"), []);
+      assert.deepEqual(
+        Object.entries(exported).filter(([, value]) => typeof value === "symbol"),
+        [],
+      );
     });
 });

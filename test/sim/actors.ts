@@ -3,6 +3,7 @@
 import { createLeader } from "../../actors/leader.js";
 import { createNode } from "../../actors/node.js";
 import { createRouter } from "../../actors/router.js";
+import { limits } from "../../src/base/config/limits.js";
 import type { Hash } from "../../src/base/kernel/hash.js";
 import { type ChunksRequest, chunksJob, readChunks } from "../../src/data/fragment/chunk-reader.js";
 import { type DigestRequest, digestJob, digestTree } from "../../src/data/fragment/digest.js";
@@ -50,9 +51,9 @@ export function realCast(hash: Hash): Cast {
         },
         { store, hash },
       ),
-    router: (id, { partitions, timing, routerRequests }) =>
+    router: (id, { partitions, timing, routerRequests, routerBytes: bufferBytes = limits.routerBytes }) =>
       createRouter(
-        { id, partitions, timing, reach: "core", maxRequests: routerRequests, confirmsLedger: true },
+        { id, partitions, timing, reach: "core", maxRequests: routerRequests, bufferBytes, confirmsLedger: true },
         { hash },
       ),
     leader: (

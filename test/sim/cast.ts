@@ -38,6 +38,7 @@ export interface Shape {
   readonly logTailKept: number;
   /** Small, so that test bursts cause overload. */
   readonly routerRequests: number;
+  readonly routerBytes?: number;
   /** Capacity limit of each node in queries per second, if any. */
   readonly ceilingQps: number | undefined;
   /** Enables work accounting, and planning from the demand in heartbeats. */

@@ -269,7 +269,11 @@ export class Admission implements EarlyShedding {
     const flowBytes = Math.min(owner.queuedBytes, waiting.lengthOf(query) * (request.sizeBytes ?? 0));
     return (
       !waiting.hasRoom(query, this.policy.maxQueued) ||
-      !isWithinShare(flowBytes, owner.queuedBytes, 2 * limits.routerBytes - this.queuedBytes) ||
+      !isWithinShare(
+        flowBytes,
+        owner.queuedBytes,
+        2 * (this.ports.config.bufferBytes ?? limits.routerBytes) - this.queuedBytes,
+      ) ||
       (detector.isOverloaded(this.nowMs, timeoutMs) &&
         waiting.aheadOf(query) >= this.shortQueueLength(detector, waiting.lengthOf(query)))
     );

@@ -86,7 +86,10 @@ export const limits = {
   requestWindowItems: 8 * 65_536,
   /** The documents that a fragment keeps for retries of the writes that returned them. */
   requestResultBytes: 16 * 1024 * 1024,
-  /** Maximum outstanding operations and bytes per node. Further requests fail with OVERLOADED. */
+  /**
+   * Maximum outstanding operations and bytes per node. Further requests fail with OVERLOADED. A host with little memory
+   * passes a lower `bufferBytes` instead of `nodeBytes`, `routerBytes` and `storeBufferBytes`.
+   */
   nodeOps: 20_000,
   nodeBytes: 64 * 1024 * 1024,
   /** Maximum queued operations, over all client groups, at a node with a configured capacity. */
@@ -147,13 +150,6 @@ export const limits = {
 /** How much a document can grow when it is encoded again: a 32-bit float from a client becomes a 64-bit one. */
 export function maxReencodingBytes(): number {
   return 4 * limits.documentNodes;
-}
-
-/**
- * Fits the large buffers to the available memory. A host calls this once, in its own thread, before its actors start.
- */
-export function setBufferLimits(bytes: number): void {
-  Object.assign(limits, { nodeBytes: bytes, routerBytes: bytes, storeBufferBytes: bytes });
 }
 
 /** Heartbeat and lease timing, in milliseconds. Lease safety (I7) depends on the relations checked below. */

@@ -1,7 +1,6 @@
 // A caller with bounded concurrency and a long deadline is slowed down and never fails, whatever limit it meets.
 
 import assert from "node:assert/strict";
-import { limits } from "../../../../src/base/config/limits.js";
 import { RateLimiter } from "../../../../src/base/flow/rate-limiter.js";
 import { fault } from "../../../../src/base/kernel/fault.js";
 import { SimulatedCluster } from "../simulated-cluster.js";
@@ -99,17 +98,11 @@ describe("callers of a router", () => {
   });
 
   it("wait for room in its reply buffers", () => {
-    const cluster = new SimulatedCluster();
+    const cluster = new SimulatedCluster(undefined, { routerBytes: 600_000 });
     cluster.create("t", ["m"]);
     const keys = ["a", "b", "x", "y"];
     for (const key of keys) cluster.ok("t", "put", { key, doc: { text: "x".repeat(100_000) } });
-    const { routerBytes } = limits;
-    Object.assign(limits, { routerBytes: 600_000 });
-    try {
-      const replies = Array.from({ length: 12 }, () => cluster.send("t", "getMany", { keys }));
-      for (const reply of replies) assert.equal(reply().fault, undefined);
-    } finally {
-      Object.assign(limits, { routerBytes });
-    }
+    const replies = Array.from({ length: 12 }, () => cluster.send("t", "getMany", { keys }));
+    for (const reply of replies) assert.equal(reply().fault, undefined);
   });
 });
