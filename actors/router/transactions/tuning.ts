@@ -10,7 +10,7 @@ export const commitTuning = {
   triesPerPart: 4,
   /** How long a message of the second phase or of recovery is retried. */
   phaseTimeoutMs: 10_000,
-  /** Well below the lock age at which primaries start recovery (`shard/locks.ts`). */
+  /** Well below the lock age at which primaries start recovery (`shard/locks`). */
   cleanupDelayMs: 500,
   maxRecoveries: 1024,
   concurrentReads: 64,

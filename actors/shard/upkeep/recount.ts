@@ -21,7 +21,7 @@ export function startRecount(state: WithUpkeep): void {
 
 /**
  * Call when a primary opens or its range changes. Version 0.2 could miscount both halves of a split in a table with
- * TTL (see `stale-deletions.ts`), and the store does not show whether it did.
+ * TTL (see `log/stale-deletions.ts`), and the store does not show whether it did.
  */
 export function recountIfSuspect(state: WithUpkeep): undefined {
   const { [$ttl]: ttl, assignment, replica } = state;
