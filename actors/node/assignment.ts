@@ -1,28 +1,20 @@
 // Extracts the part of the cluster view that a shard needs, so that most view changes do not reach it.
 
-import { supports } from "../../src/base/config/versions.js";
 import type { FragmentId } from "../../src/base/names/subjects.js";
 import { type MergedFragment, mergedInto } from "../../src/control/ledger/lineage.js";
 import { logLocationOf } from "../../src/control/ledger/log-moves.js";
 import type { MovePhase } from "../../src/control/ledger/move.js";
-import type { ClusterView, FragmentView, NodeView } from "../../src/control/ledger/view.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
 import { replicaSetId } from "../../src/replication/log/replica-set.js";
 import type { Assignment } from "../shard/core/messages.js";
 import type { NodeState } from "./state.js";
 
 const sparsePhases: ReadonlySet<MovePhase> = new Set(["copying", "handingOver", "pulling"]);
 
-/** `older`: the nodes that cannot read log messages containing records of several fragments. */
-export function assignmentOf(
-  state: NodeState,
-  view: ClusterView,
-  fragment: FragmentView,
-  older: readonly NodeView[],
-): Assignment {
+export function assignmentOf(state: NodeState, view: ClusterView, fragment: FragmentView): Assignment {
   const peers = fragment.replicas.map(({ node }) => node).filter((node) => node !== state.config.id);
   const merged = fragment.reshaped ? mergesOf(state, view, fragment) : [];
   const history = view.logHistories.get(fragment.id);
-  const hasSets = supports(view, "replicaSetSubjects");
   return {
     clusterVersion: view.clusterVersion,
     epoch: fragment.epoch,
@@ -45,9 +37,8 @@ export function assignmentOf(
         : new Map(merged.map(({ right, group }) => [right, logLocationOf(view, right, group)])),
     segmentStart: history?.start,
     movesLog: history?.next !== undefined,
-    replicaSet: hasSets ? replicaSetOf(state, fragment, peers) : undefined,
+    replicaSet: replicaSetOf(state, fragment, peers),
     seal: view.merging.has(fragment.id),
-    mayShare: older.every((node) => node.state === "down" && !peers.includes(node.id)),
     table: view.tables.get(fragment.table),
     indexes: view.tables.get(fragment.table)?.indexes,
   };
@@ -83,7 +74,7 @@ function copyDeadlineOf(state: NodeState, view: ClusterView, fragment: FragmentV
 /** An operator's move compares all replicas. */
 function pairOf(view: ClusterView, fragment: FragmentView): Assignment["pair"] {
   const move = view.moves.get(view.moving.get(fragment.id) ?? 0);
-  if (move?.phase !== "verifying" || move.cause === "operator" || !supports(view, "pairedDigests")) return undefined;
+  if (move?.phase !== "verifying" || move.cause === "operator") return undefined;
   const nodes = [move.from, move.to];
   return nodes.every((node) => view.nodes.get(node)?.state === "up") ? { move: move.id, nodes } : undefined;
 }
@@ -115,7 +106,6 @@ export function sameAssignment(a: Assignment, b: Assignment): boolean {
     a.absorb === b.absorb &&
     a.merged?.length === b.merged?.length &&
     a.merged?.[0]?.right === b.merged?.[0]?.right &&
-    a.mayShare === b.mayShare &&
     a.seal === b.seal &&
     a.movesLog === b.movesLog &&
     a.table === b.table

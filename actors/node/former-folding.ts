@@ -2,7 +2,6 @@
 // upgrade, it compares accents differently, and may conclude that the claim's owner no longer has the value.
 
 import { tenantKeyChanged } from "../../src/api/tenant/planned-key.js";
-import { supports } from "../../src/base/config/versions.js";
 import type { Fault } from "../../src/base/kernel/fault.js";
 import type { ExecRequest, Op } from "../../src/data/query/exec.js";
 import type { TableDef } from "../../src/data/table/table.js";
@@ -13,11 +12,7 @@ export function formerFoldingFault({ shards }: NodeState, { point, parts }: Exec
   if (point !== undefined) return undefined;
   const isAffected = parts.some(({ fragment, ops }) => {
     const slot = shards.get(fragment);
-    return (
-      slot !== undefined &&
-      supports(slot.assignment, "unicodeFolding") &&
-      ops.some((op) => releasesClaim(slot.table, op))
-    );
+    return slot !== undefined && ops.some((op) => releasesClaim(slot.table, op));
   });
   return isAffected ? tenantKeyChanged : undefined;
 }

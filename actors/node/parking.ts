@@ -5,7 +5,6 @@
 // - Discarding never deletes a row in the range of a local replica.
 
 import { limits } from "../../src/base/config/limits.js";
-import { supports } from "../../src/base/config/versions.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import { type Effect, type Effects, none, type StoreClear } from "../../src/base/kernel/effect.js";
 import type { FragmentId } from "../../src/base/names/subjects.js";
@@ -68,22 +67,18 @@ export function parkRows(state: NodeState, view: ClusterView, replica: Replica |
   return {
     kind: "commit",
     writes: [...writes, list],
-    clears: parked === undefined ? clears : exceptRows(clears, parked.baselines !== undefined),
+    clears: parked === undefined ? clears : exceptRows(clears),
   };
 }
 
-/** Before cluster version 4, only a draining node parks rows. */
 function parkedRangeOf(state: NodeState, view: ClusterView, replica: Replica): ParkedRange | undefined {
   const { partition } = view;
-  const isTracked = supports(view, "changeTracking");
-  const isWanted = isTracked || (supports(view, "parkedRows") && view.nodes.get(state.config.id)?.draining === true);
-  if (!isWanted || retentionMs(state) === 0 || isShortOfSpace(state.wiring.store)) return undefined;
+  if (retentionMs(state) === 0 || isShortOfSpace(state.wiring.store)) return undefined;
   const table = [...view.tables.keys()].find((id) => tablePrefix(partition, id) === replica.prefix);
   // An empty fragment is part of the layout too. If it did not return, a full one might be copied in its place.
-  const isUseful = replica.rows !== 0 || replica.copying || (isTracked && replica.lsn > 0);
+  const isUseful = replica.rows !== 0 || replica.copying || replica.lsn > 0;
   if (table === undefined || !isUseful) return undefined;
   const parked = { partition, table, range: replica.range, parkedAtMs: state.parking.wallMs, bytes: replica.bytes };
-  if (!isTracked) return parked;
   const { fragment } = replica;
   const awaitsRepair = state.services.reports.isOutvoted(fragment) || state.shards.get(fragment)?.needsCopy === true;
   return {

@@ -14,7 +14,6 @@ import { type FragmentId, partitionOfFragment } from "../../src/base/names/subje
 import { numberOf, replicaOn } from "../../src/control/ledger/fold.js";
 import { logLocationOf } from "../../src/control/ledger/log-moves.js";
 import { replicasOn } from "../../src/control/ledger/lookup.js";
-import { nodeSupports } from "../../src/control/ledger/node-versions.js";
 import { lossOf, standingOf } from "../../src/control/ledger/standing.js";
 import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
 import { defaultCopyBounds } from "../../src/data/fragment/copy-rate.js";
@@ -64,9 +63,8 @@ export function reconcile(state: NodeState, partition: number, record?: Uint8Arr
   const removal = removeOthers(state, view, new Set(own.map(({ id }) => id)));
   const prefixes = localPrefixes(state, removal.removed);
   const effects: Effect[] = [saved, ...quotas, ...removal.effects];
-  const older = [...view.nodes.values()].filter((node) => !nodeSupports(node, "sharedMessages"));
   for (const fragment of own)
-    effects.push(...settle(state, view, fragment, assignmentOf(state, view, fragment, older), prefixes));
+    effects.push(...settle(state, view, fragment, assignmentOf(state, view, fragment), prefixes));
   updateSharedWriters(state);
   effects.push(...subscribe(state));
   const again = effects.findLast(isReconcileAgain);

@@ -1,7 +1,6 @@
 // Decides whether a node may send a renewal, which is a heartbeat that only says that nothing has changed.
 // Invariant: the leader has acknowledged everything that a renewal omits, except free disk space.
 
-import { supports } from "../../src/base/config/versions.js";
 import { partitionOfFragment } from "../../src/base/names/subjects.js";
 import { stallOf } from "../../src/prediction/load/disk.js";
 import type { NodeState, PartitionState, Reported } from "./state.js";
@@ -25,8 +24,7 @@ export function mayRenew(state: NodeState, own: PartitionState, now: Reported): 
   const { leaving } = state;
   const { reports, quotas } = state.services;
   const { reported, tail } = own;
-  if (reported === undefined || isFullHeartbeatDue(state, own, now.atMs) || !supports(tail.view, "renewals"))
-    return false;
+  if (reported === undefined || isFullHeartbeatDue(state, own, now.atMs)) return false;
   if (leaving || own.reportAll || own.unreported.size > 0 || reports.incidents.length > 0 || quotas.isActive)
     return false;
   for (const fragment of reports.changed)

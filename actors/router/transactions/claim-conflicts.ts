@@ -120,7 +120,7 @@ function hasValue(services: Services, wanted: ClaimStep, owner: Position, row: R
   const index = indexOf(services, wanted);
   // The index was dropped after the attempt had failed on it.
   if (index === undefined) return true;
-  const held = heldKeys(index, row.document, false, owner);
+  const held = heldKeys(index, row.document, owner);
   return withPlainKeys(held).some((key) => sameBytes(key, wanted.key));
 }
 

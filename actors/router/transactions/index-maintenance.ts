@@ -138,7 +138,7 @@ class IndexBackfill {
       // The row reads as expired even while a write that extends its TTL is in flight.
       if (row === undefined)
         return then({ check: { act: "check", position, document: emptyBytes, ifVersion: 0 } }, now);
-      const keys = storedKeys(index, row.document, false, position);
+      const keys = storedKeys(index, row.document, position);
       if (keys.ok || this.isRebuild) return this.plan(position, row.document, then, now);
       return services.tracker.reply(pending, { clash: `row ${boundText(table.def, position)}: ${keys.fault.message}` });
     };
@@ -148,7 +148,7 @@ class IndexBackfill {
   /** Compares the claims that the row needs with those that it has. */
   private plan(position: Position, document: Document, then: Callback<Work>, context: Context): Effects {
     const { services, pending, index, values } = this;
-    const needed = withPlainKeys(heldKeys(index, document, false, position));
+    const needed = withPlainKeys(heldKeys(index, document, position));
     const keys = [...needed, ...without(this.formerKeys(document), needed)];
     const claims = keys
       .flatMap((key) => claimPosition(services, values, key) ?? [])
@@ -228,7 +228,7 @@ class IndexBackfill {
   }
 
   private has(position: Position, row: ReadRow | undefined, key: Bytes): row is ReadRow {
-    const held = heldKeys(this.index, row?.document, false, position);
+    const held = heldKeys(this.index, row?.document, position);
     return held.some((one) => sameBytes(plainKey(one), plainKey(key)));
   }
 

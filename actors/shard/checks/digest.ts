@@ -1,18 +1,16 @@
 // Computes a replica's digests as of the latest `verify` record and serves them to peers.
 // Only complete replicas have digests. They are kept until the next `verify` record or a timeout.
-// - At a quick `verify` record, only the source and destination of the move do, from their maintained digests. Before
-//   cluster version 4, those two scan their rows at the move's first record instead.
+// - At a quick `verify` record, only the source and destination of the move do, from their maintained digests.
 // - A scan also checks the maintained digests, and has the store rebuild the wrong ones.
 
 import * as z from "zod";
 import type { DigestAnswer, PeerAnswer, PeerRequest } from "../../../src/api/protocol/peer.js";
-import { supports } from "../../../src/base/config/versions.js";
 import type { Effects, ReplyTo, Ticket, WorldMessage } from "../../../src/base/kernel/effect.js";
 import { type DigestRequest, type DigestTree, digestJob, partsOf } from "../../../src/data/fragment/digest.js";
 import { rowRange } from "../../../src/data/fragment/layout.js";
 import type { FragmentRecord } from "../../../src/data/fragment/record.js";
 import { isCompleteReplica } from "../../../src/data/fragment/replica.js";
-import { type Assignment, wake } from "../core/messages.js";
+import { wake } from "../core/messages.js";
 import { shardTuning } from "../tuning.js";
 import { $checks, type WithChecks } from "./state.js";
 
@@ -35,14 +33,14 @@ export function digestTimeoutMs(sizeBytes: number): number {
 }
 
 /** Has the store maintain the digest of this replica's range. */
-export function alignDigests({ replica, wiring }: WithChecks, assignment: Assignment): void {
-  if (supports(assignment, "rangeDigests")) wiring.store.digests?.align(rowRange(replica.prefix, replica.range));
+export function alignDigests({ replica, wiring }: WithChecks): void {
+  wiring.store.digests?.align(rowRange(replica.prefix, replica.range));
 }
 
 /** Whether the primary's next `verify` record is a quick one. */
 export function isQuickComparison({ assignment, [$checks]: checks }: WithChecks): boolean {
   const { pair } = assignment;
-  return pair !== undefined && pair.move !== checks.mismatchedMove && supports(assignment, "rangeDigests");
+  return pair !== undefined && pair.move !== checks.mismatchedMove;
 }
 
 /** Starts computing digests. Call right after applying the `verify` record, with the LSN that a catch-up aims at. */
@@ -50,8 +48,7 @@ export function startDigest(state: WithChecks, { lsn, isQuick }: FragmentRecord,
   state[$checks].digest = undefined;
   const { assignment, [$checks]: checks } = state;
   const { pair } = assignment;
-  const isPaired = isQuick || (!supports(assignment, "rangeDigests") && pair?.move !== checks.paired?.move);
-  if (pair !== undefined && isPaired) {
+  if (pair !== undefined && isQuick) {
     checks.paired = { move: pair.move, lsn };
     if (!pair.nodes.includes(state.config.node)) return [];
   }

@@ -46,7 +46,7 @@ export function takeChunk(state: WithCopies, copy: CopyRun, chunk: CopyChunk): T
   if (adopted === undefined) return "another local fragment still overlaps this key range";
   copy.range = replica.range;
   const start = replica.place ?? beginningAt(chunk);
-  if (chunk.lsn >= replica.wholeLsn && copy.isTracked) replica.wholeHash = copyBytes(chunk.hash);
+  if (chunk.lsn >= replica.wholeLsn) replica.wholeHash = copyBytes(chunk.hash);
   replica.wholeLsn = Math.max(replica.wholeLsn, chunk.lsn);
   copy.lagLsn = replica.wholeLsn - start.lsn;
   copy.totalRows = copy.delta?.changes?.totalRows ?? chunk.rows;
@@ -187,10 +187,10 @@ function deletionsOf(rows: readonly StoreEntry[]): StoreWrite[] {
 }
 
 /** The search for duplicates needs the entries of all earlier rows. */
-function mayDefer(state: WithCopies, { isTracked, delta }: CopyRun, { nextCursor }: CopyChunk): boolean {
+function mayDefer(state: WithCopies, { delta }: CopyRun, { nextCursor }: CopyChunk): boolean {
   const indexes = indexesOf(state);
   const isValidated = indexes !== undefined && unvalidatedDefs(indexes).length === 0;
-  return isTracked && delta === undefined && nextCursor[0] === rowsPart && isValidated;
+  return delta === undefined && nextCursor[0] === rowsPart && isValidated;
 }
 
 /** Whether collected entries must be written before `chunk` is applied. */

@@ -4,7 +4,6 @@
 // beyond the cursor belong to an incomplete replica and are never served.
 
 import type { CopyChunk, HeldRows, PeerRequest } from "../../../src/api/protocol/peer.js";
-import { supports } from "../../../src/base/config/versions.js";
 import { afterBytes, type Bytes, compareBytes, emptyBytes, joinBytes } from "../../../src/base/kernel/bytes.js";
 import type { Effect, StoreClear, StoreWrite } from "../../../src/base/kernel/effect.js";
 import { subjects } from "../../../src/base/names/subjects.js";
@@ -42,9 +41,8 @@ export const noRows: HeldRows = { fingerprints: emptyBytes, until: emptyBytes, p
 
 /** Undefined if the copy has no local rows to compare. A replica that lost a vote is copied in full. */
 export function startDelta(state: WithCopies): Delta | undefined {
-  const { replica, assignment, wiring } = state;
-  const mayReuse = supports(assignment, "parkedRows") && !isDamaged(state);
-  if (replica.place === undefined && !mayReuse) return undefined;
+  const { replica, wiring } = state;
+  if (replica.place === undefined && isDamaged(state)) return undefined;
   const isEmpty = isEmptyRange(wiring.store, keysAfter(state, replica.place?.cursor ?? emptyBytes));
   return isEmpty ? undefined : { offered: [], isDamaged: false };
 }
@@ -156,7 +154,7 @@ function* storedRows({ wiring }: WithCopies, ranges: readonly StoreClear[]): Gen
   for (const keys of ranges) yield* salvage(wiring.store, keys);
 }
 
-/** `matches` is the source's bitmap. It is absent if no rows were offered or the source is of an older version. */
+/** `matches` is the source's bitmap. It is absent if no rows were offered. */
 export function replaceRows(
   state: WithCopies,
   { delta }: CopyRun,
@@ -202,7 +200,7 @@ function onDamagedRow({ wiring, config: { node, fragment } }: WithCopies, delta:
 export function startHistory(state: WithCopies, copy: CopyRun): void {
   const { replica, wiring } = state;
   const range = uncopiedRange(replica);
-  if (!copy.isTracked || replica.place === undefined || range === undefined) return;
+  if (replica.place === undefined || range === undefined) return;
   // Damage in a row that is skipped would later stop the node, and with it any replica that exists only here.
   const maySkipRows = copy.delta !== undefined && !wiring.parking.hasSoleReplicas;
   const walk = new HistoryWalk({

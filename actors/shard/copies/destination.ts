@@ -13,7 +13,6 @@
 //   This includes those of a copy that restarts, so it then transfers only what has changed.
 
 import type { CopyChunk, PeerRequest } from "../../../src/api/protocol/peer.js";
-import { supports } from "../../../src/base/config/versions.js";
 import { type Bytes, emptyBytes, sameBytes } from "../../../src/base/kernel/bytes.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import type { AskOutcome, Effect, Effects, StoreClear, Ticket } from "../../../src/base/kernel/effect.js";
@@ -74,7 +73,6 @@ export function startCopy(state: WithCopies, source: NodeId): Effects {
     taken: 0,
     durable: { ticket: 0, reaches: 0, taken: 0, askedAtMs: 0, minLatencyMs: Number.POSITIVE_INFINITY, lateMs: 0 },
     delta: startDelta(state),
-    isTracked: supports(state.assignment, "changeTracking"),
     isSuspect: false,
     history: undefined,
     unwritten: undefined,
@@ -132,7 +130,7 @@ function ask(state: WithCopies, copy: CopyRun, chunk: number): Effect {
   // Rows are compared only once the first chunk has confirmed the range, so that chunk is as small as possible.
   const isProbe = copy.delta !== undefined && state.replica.place === undefined;
   const maxBytes = isProbe ? 0 : (copy.delta === undefined ? sealedChunkBytesOf : chunkBytesOf)(copy.pace);
-  const held = isProbe && copy.isTracked ? noRows : offerRows(state, copy, maxBytes);
+  const held = isProbe ? noRows : offerRows(state, copy, maxBytes);
   copy.flights.set(ticket, { chunk, chargedBytes: maxBytes, askedAtMs: state.stepAtMs });
   spend(copy.pace, maxBytes);
   const body: PeerRequest = {
@@ -324,20 +322,16 @@ function checkChunk(state: WithCopies, copy: CopyRun, chunk: CopyChunk): ChunkEr
   if (place !== undefined && chunk.lsn < place.lsn)
     return { why: `${copy.source} is behind the starting LSN of this copy`, effects: [] };
   // The log may have lost records whose rows were already copied. A new copy finds that out from the change history.
-  if (
-    copy.isTracked &&
-    copy.nextTake === 0 &&
-    place !== undefined &&
-    wholeLsn > place.lsn &&
-    chunk.epoch !== place.epoch
-  )
+  if (copy.nextTake === 0 && place !== undefined && wholeLsn > place.lsn && chunk.epoch !== place.epoch)
     return {
       why: "the primary has changed while the copy was interrupted",
-      effects: restartCopy(state, emptyExceptRows(state, copy)),
+      effects: restartCopy(state, emptyExceptRows(state)),
     };
   if (copy.range === undefined || sameRange(copy.range, chunk.shape)) return undefined;
-  const clears = copy.isTracked ? emptyExceptRows(state, copy) : empty(state);
-  return { why: `the range of the fragment on ${copy.source} has changed`, effects: restartCopy(state, clears) };
+  return {
+    why: `the range of the fragment on ${copy.source} has changed`,
+    effects: restartCopy(state, emptyExceptRows(state)),
+  };
 }
 
 function restartCopy(state: WithCopies, clears: readonly StoreClear[]): Effects {

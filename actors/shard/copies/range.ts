@@ -56,20 +56,20 @@ export interface Adopted {
 
 /** Like `empty`, but keeps the rows if the copy will compare them. */
 export function emptyFor(state: WithCopies, copy: CopyRun): readonly StoreClear[] {
-  return copy.delta === undefined ? empty(state) : emptyExceptRows(state, copy);
+  return copy.delta === undefined ? empty(state) : emptyExceptRows(state);
 }
 
-export function emptyExceptRows(state: WithCopies, { isTracked }: CopyRun): readonly StoreClear[] {
+export function emptyExceptRows(state: WithCopies): readonly StoreClear[] {
   const { replica, wiring } = state;
-  const baselines = isTracked ? baselinesOf(replica) : [];
+  const baselines = baselinesOf(replica);
   resetReplica(state);
   replica.baselines = baselines;
-  return exceptRows(clearsOf(wiring.store, replica, replica.range), isTracked);
+  return exceptRows(clearsOf(wiring.store, replica, replica.range));
 }
 
 /** Rows that a catch-up will not read also keep their lock keys. */
-export function exceptRows(clears: readonly StoreClear[], isTracked: boolean): StoreClear[] {
-  return clears.filter(({ from }) => !isRowKey(from) && !(isTracked && isLockIndexKey(from)));
+export function exceptRows(clears: readonly StoreClear[]): StoreClear[] {
+  return clears.filter(({ from }) => !isRowKey(from) && !isLockIndexKey(from));
 }
 
 /**
@@ -84,7 +84,7 @@ export function adopt(state: WithCopies, copy: CopyRun, shape: Shape): Adopted |
   const isSame = sameRange(range, replica.range) && others.length === 0;
   const adopted = isSame ? { writes: [], clears: emptyFor(state, copy) } : changeRange(state, copy, range, others);
   if (copy.isSuspect) replica.baselines = [];
-  if (copy.isTracked && copy.delta !== undefined) loadLocks(state, range);
+  if (copy.delta !== undefined) loadLocks(state, range);
   const gone = others.map(({ fragment }) => fragment);
   for (const fragment of gone) wiring.merges.absorb(fragment);
   const message: ShardReport = { kind: "reshaped", fragment: config.fragment, gone };
@@ -99,7 +99,7 @@ function changeRange(
 ): Omit<Adopted, "notifications"> {
   const { replica, wiring, config } = state;
   const hasTablePrefix = replica.prefix === tablePrefix(partitionOfFragment(config.fragment), config.table.id);
-  if (!copy.isTracked || copy.isSuspect || !hasTablePrefix) copy.delta = undefined;
+  if (copy.isSuspect || !hasTablePrefix) copy.delta = undefined;
   const keepsRows = copy.delta !== undefined;
   const { list, baselines } = exchangeParked(state, [replica, ...others], range, keepsRows);
   // Removed fragments may extend beyond the range. Those rows go too, unless another replica owns them.
@@ -111,7 +111,7 @@ function changeRange(
   Object.assign(replica, { range, baselines });
   if (!keepsRows) leaveOrphans(state, clears);
   const removals = others.map(({ fragment }) => ({ key: metadataKey(fragment), value: undefined }));
-  return { writes: [...removals, ...list], clears: keepsRows ? exceptRows(clears, true) : clears };
+  return { writes: [...removals, ...list], clears: keepsRows ? exceptRows(clears) : clears };
 }
 
 function exchangeParked(

@@ -6,7 +6,6 @@
 // - The session's chunks are read on the event loop for some time after a job has failed or was given up.
 
 import * as z from "zod";
-import { supports } from "../../../src/base/config/versions.js";
 import { type Bytes, sameBytes } from "../../../src/base/kernel/bytes.js";
 import type { Effects, WorldMessage } from "../../../src/base/kernel/effect.js";
 import { type ChunkContents, type ChunksRequest, chunksJob } from "../../../src/data/fragment/chunk-reader.js";
@@ -87,7 +86,6 @@ function startJob(state: WithCopies, ahead: ReadAhead, { maxBytes, prefix }: Cop
     maxBytes,
     count: chunksPerJob,
     prefix: prefix ?? null,
-    compresses: supports(state.assignment, "compression"),
     ...(indexes && { indexes }),
   };
   return [{ kind: "compute", job: chunksJob, input, ticket, onStore: true }, ...armReadAhead(state)];

@@ -7,7 +7,6 @@
 //   in one step once it is cached, so no read transaction outlives a step.
 
 import type { PeerAnswer, PeerRequest } from "../../../src/api/protocol/peer.js";
-import { supports } from "../../../src/base/config/versions.js";
 import { type Bytes, emptyBytes } from "../../../src/base/kernel/bytes.js";
 import {
   type Effect,
@@ -119,13 +118,12 @@ function readNow(
   { maxBytes, held }: CopyRequest,
   cursor: Bytes,
 ): ReturnType<typeof takeAhead> {
-  const { replica, wiring, assignment } = state;
+  const { replica, wiring } = state;
   session.ahead = undefined;
   const indexes = indexesOf(state);
   const options = {
     maxBytes,
     held,
-    compresses: supports(assignment, "compression"),
     indexingSteps: indexes && indexingSteps.bind(undefined, indexes),
   };
   const contents = readChunkAt(wiring.store, replica, cursor, options, wiring.hash);

@@ -108,8 +108,6 @@ export interface CopyRun extends Assembly {
   readonly durable: CopyDurable;
   /** Set while the store may have rows beyond the cursor. */
   delta: Delta | undefined;
-  /** The cluster version allowed change tracking when the copy started. */
-  readonly isTracked: boolean;
   /** The local rows may be wrong, so all of them are compared. */
   isSuspect: boolean;
   /** No chunk is requested while this is set. */

@@ -129,12 +129,10 @@ export interface Assignment {
   readonly segmentStart?: LogHistory["start"];
   /** The primary must end the current log segment. */
   readonly movesLog?: boolean;
-  /** Selects the shared subject. Absent before cluster version 3. */
+  /** Selects the shared subject. */
   readonly replicaSet?: number | undefined;
   /** The fragment must stop accepting records, for a merge into its left neighbour. */
   readonly seal?: boolean;
-  /** All possible readers of the log support messages that contain records of several fragments. */
-  readonly mayShare?: boolean;
   /** Selects the formats that a primary may write. */
   readonly clusterVersion?: number;
   /** Used only to detect changes by identity. Definitions are read from the node's service. */

@@ -100,7 +100,7 @@ export interface ShardWiring extends Services {
   readonly store: Store;
   readonly hash: Hash;
   /** The node's writer for a replica set in this shard's stream. If absent, each record is a separate message. */
-  readonly sharedWriter?: (replicaSet: number) => SharedWriter;
+  readonly sharedWriter?: (replicaSet: number) => SharedWriter | undefined;
   /** Shared with the node, so that a reopened replica ignores late replies to its predecessor. */
   readonly tickets?: Tickets;
 }

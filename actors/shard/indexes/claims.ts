@@ -4,12 +4,11 @@
 // - A primary has read the ledger up to its appointment, so once it has seen an index, it and all successors maintain
 //   the index. The backfill waits for earlier writes and transactions, then scans the rows once.
 // - A successor restarts the backfill, and existing index entries cost only a read.
-// - Once the cluster version is raised, the same scan rebuilds the claims of an earlier release, and looks for
+// - The same scan rebuilds the claims of an earlier release, and looks for
 //   duplicates in its local unique indexes too. A rebuild resumes from the cursor that this replica has stored.
 // - The fragments of a node share a few permits, each valid for one batch of rows.
 
 import { limits } from "../../../src/base/config/limits.js";
-import { supports } from "../../../src/base/config/versions.js";
 import { afterBytes, type Bytes, compareBytes } from "../../../src/base/kernel/bytes.js";
 import { type AskOutcome, type Effect, type Effects, none } from "../../../src/base/kernel/effect.js";
 import { isFields } from "../../../src/base/kernel/fields.js";
@@ -46,7 +45,7 @@ function crossFragmentDefs(indexes: Indexes | undefined): readonly IndexDef[] {
 function unscannedDefs(state: WithIndexes): readonly IndexDef[] {
   const isDue = (def: IndexDef): boolean => {
     if (def.enforced === undefined) return isGlobalUnique(def);
-    return !def.unicode && supports(state.assignment, "unicodeFolding") && isCovered(state.replica.indexes, def.id);
+    return !def.unicode && isCovered(state.replica.indexes, def.id);
   };
   return indexesOf(state)?.defs.filter(isDue) ?? [];
 }
@@ -68,7 +67,6 @@ export function exchangeRule(state: WithIndexes): ClaimRule | undefined {
         documentBytes: after?.length ?? 0,
         isExpired: before !== undefined && expiryOf(before) <= nowMs,
       })),
-      !supports(state.assignment, "nullsNotUnique"),
     );
 }
 
@@ -354,7 +352,7 @@ function nextSlice(state: WithIndexes, def: IndexDef, { cursor, batchSize, isReb
   const countValues = (position: Position, entry: Uint8Array, start: number): number => {
     const document = indexes.extract.from(entry, start);
     if (isRebuild) return needsRecheck(def, document) ? Math.max(1, heldKeys(def, document).length) : 0;
-    const held = storedKeys(def, document, !supports(state.assignment, "nullsNotUnique"), position);
+    const held = storedKeys(def, document, position);
     if (held.ok) return held.value.length;
     if (expiryOf(entry, start) > nowMs) problem = `row ${boundText(config.table, position)}: ${held.fault.message}`;
     return 1;

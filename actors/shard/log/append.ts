@@ -9,7 +9,6 @@
 //   barrier.
 
 import { limits } from "../../../src/base/config/limits.js";
-import { supports } from "../../../src/base/config/versions.js";
 import type { AppendResult } from "../../../src/base/kernel/appender.js";
 import { emptyBytes } from "../../../src/base/kernel/bytes.js";
 import type { Context } from "../../../src/base/kernel/context.js";
@@ -63,7 +62,7 @@ export function submitWrites(
     epoch,
     lsn: replica.lsn + 1,
     stampMs,
-    timeMs: nextTimeMs(state, context),
+    timeMs: recordTimeMs(state, context.nowMs, context.wallMs),
     writer: config.writer,
     previousHash: replica.hash,
     rowsDelta: batch.rowsDelta,
@@ -125,11 +124,11 @@ export function releaseAnchor(state: WithLog): Effects {
 }
 
 /**
- * Whether the log must end with an ordinary record: a node has joined that cannot read shared subjects, or the replicas
- * have changed and may have stopped receiving this one. That record reveals to them what they have missed.
+ * Whether the log must end with an ordinary record: the replicas have changed and may have stopped receiving the
+ * shared subject. That record reveals to them what they have missed.
  */
 function mustEndAnchor({ [$log]: { anchor }, assignment }: WithLog): boolean {
-  return anchor !== undefined && (assignment.mayShare !== true || anchor.grant.replicaSet !== assignment.replicaSet);
+  return anchor !== undefined && anchor.grant.replicaSet !== assignment.replicaSet;
 }
 
 function writerOf({ wiring, assignment }: WithLog): SharedWriter | undefined {
@@ -137,7 +136,7 @@ function writerOf({ wiring, assignment }: WithLog): SharedWriter | undefined {
 }
 
 function mayShare(state: WithLog, body: RecordBody): boolean {
-  return state.assignment.mayShare === true && hasNoSuccessor(state) && recordSize(body) <= largestSharedRecordBytes;
+  return hasNoSuccessor(state) && recordSize(body) <= largestSharedRecordBytes;
 }
 
 function flushSoon({ config }: WithLog, writer: SharedWriter | undefined): Effects {
@@ -156,11 +155,6 @@ function nextStampMs({ replica, [$log]: log }: WithLog, { nowMs, wallMs }: Conte
   log.builtStampMs = replica.lsn === 0 ? wallMs : replica.stampMs + Math.max(0, nowMs - sinceMs);
   log.builtAtMs = nowMs;
   return log.builtStampMs;
-}
-
-/** The next record's time for point-in-time restore, once the cluster version allows it. */
-function nextTimeMs(state: WithLog, { nowMs, wallMs }: Context): number | undefined {
-  return supports(state.assignment, "backupReports") ? recordTimeMs(state, nowMs, wallMs) : undefined;
 }
 
 /** The LSN that follows `lsn` unless some are skipped. */
@@ -192,7 +186,7 @@ export function submitMark(
     epoch,
     lsn: lsnAfter(state, state.replica.lsn),
     stampMs: nextStampMs(state, context),
-    timeMs: state.replica.lsn === 0 ? nextTimeMs(state, context) : undefined,
+    timeMs: state.replica.lsn === 0 ? recordTimeMs(state, context.nowMs, context.wallMs) : undefined,
     writer: state.config.writer,
     previousHash: state.replica.hash,
     ...noChanges,

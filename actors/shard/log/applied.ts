@@ -1,6 +1,5 @@
 // Tracks how far a replica has applied its log and how much of that is on disk, and keeps its recent request ids.
 
-import { supports } from "../../../src/base/config/versions.js";
 import type { Bytes } from "../../../src/base/kernel/bytes.js";
 import type { Effects, LogRecord, StoreWrite } from "../../../src/base/kernel/effect.js";
 import { rejected } from "../../../src/base/kernel/rejected.js";
@@ -107,13 +106,8 @@ export function receiveWindowEntry(state: WithLog, assembly: Assembly, key: Byte
   return [{ key: windowKey(state.config.fragment, entry.number), value: entry.value }];
 }
 
-export function logsHorizon({ assignment }: WithLog): boolean {
-  return supports(assignment, "boundedRequestWindow");
-}
-
 /** Completes the requests of the primary's next record. */
 export function withHorizon(state: WithLog, requests: RequestSet, stampMs: number): RequestSet {
-  if (!logsHorizon(state)) return requests;
   const { writes, receipts, outcomes, legacyMarks } = requests;
   return { writes, receipts, outcomes, legacyMarks, horizon: state.window.horizonAt(state.replica.lsn + 1, stampMs) };
 }

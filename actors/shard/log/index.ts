@@ -46,7 +46,6 @@ export {
   isBlocked,
   loadWindow,
   logProgress,
-  logsHorizon,
   noteApplied,
   noteStamp,
   readRecord,

@@ -1,6 +1,5 @@
 // Decides whether a primary may act without an append: serve a strong read, or reject a write by its rows (I7).
 
-import { supports } from "../../../src/base/config/versions.js";
 import { type Fault, fault } from "../../../src/base/kernel/fault.js";
 import { segmentOf, streamSeqOf } from "../../../src/base/names/log-segments.js";
 import { noLease, notPrimary, replicaClosed, wrongFragment } from "../core/answer.js";
@@ -72,7 +71,7 @@ export function logIsMoving({ config }: WithLog): Fault {
  * writes no data until its lease confirms its role.
  */
 export function noteOpeningFence(state: WithLog, expectedSeq: number): void {
-  if (streamSeqOf(expectedSeq) === 0 && supports(state.assignment, "logMoves")) state[$log].awaitsLease = true;
+  if (streamSeqOf(expectedSeq) === 0) state[$log].awaitsLease = true;
 }
 
 export function awaitsLease(state: WithLog): boolean {

@@ -4,7 +4,6 @@
 // - On a partially copied primary, a read waits for missing rows; see `copies/pull.ts`.
 
 import { limits } from "../../../src/base/config/limits.js";
-import { supports } from "../../../src/base/config/versions.js";
 import type { Bytes } from "../../../src/base/kernel/bytes.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import type { Effects } from "../../../src/base/kernel/effect.js";
@@ -141,8 +140,7 @@ function rowAt(
 ): OpResult | "uncached" | undefined {
   const { replica, wiring } = state;
   if (!contains(replica.range, position)) return { op: "fault", fault: wrongFragment(state) };
-  if (isNullClaim(state.config.table, position) && supports(state.assignment, "nullsNotUnique"))
-    return { op: "fault", fault: obsoleteNullClaim };
+  if (isNullClaim(state.config.table, position)) return { op: "fault", fault: obsoleteNullClaim };
   if (lacks(state, position) || lockedFor(state, position, read)) return undefined;
   const key = rowKey(replica.prefix, position);
   if (awaitsDisk(state, key)) return "uncached";

@@ -1,6 +1,5 @@
 // Applies a log record to the rows and the remembered request ids in one commit, then updates status and watchers.
 
-import { supports } from "../../../src/base/config/versions.js";
 import { emptyBytes } from "../../../src/base/kernel/bytes.js";
 import { type Effect, type Effects, type LogRecord, none, type StoreWrite } from "../../../src/base/kernel/effect.js";
 import { invariant } from "../../../src/base/kernel/invariant.js";
@@ -83,7 +82,6 @@ export function isRoutine({ mode, replica }: WithReplication, { kind, epoch }: F
 
 /** Adds the record to the node's change history, in the record's commit. Call before the record changes the replica's range. */
 function trackChanges(state: WithReplication, record: FragmentRecord): StoreWrite[] {
-  if (!supports(state.assignment, "changeTracking")) return [];
   const { fragment, lsn, previousHash, mark } = record;
   if (mark === undefined) return [summarize(state, fragment, record)];
   if (mark.kind === "split") {

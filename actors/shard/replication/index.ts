@@ -151,7 +151,7 @@ const rules: Rules<WithReplication, Replication> = {
 export function onAssign(state: WithReplication, assignment: Assignment, context: Context): Effects {
   const { table = state.config.table } = assignment;
   if (table !== state.config.table) state.config = { ...state.config, table };
-  alignDigests(state, assignment);
+  alignDigests(state);
   const { indexes, epoch } = state.assignment;
   const mayDiffer = assignment.indexes !== indexes || (epoch === 0 && state.replica.indexes.length > 0);
   const adjusted = mayDiffer ? adjustIndexes(state) : none;

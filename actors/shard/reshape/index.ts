@@ -42,7 +42,7 @@ import { adjustCount, sliceFrom } from "../core/rows.js";
 import { isStoreExhausted, publishStatus } from "../core/shard.js";
 import { requiresSingleFragment, type WithIndexes } from "../indexes/index.js";
 import { loadLocks } from "../locks/index.js";
-import { emptyWindow, logsHorizon, submitMark } from "../log/index.js";
+import { emptyWindow, submitMark } from "../log/index.js";
 import { shardTuning } from "../tuning.js";
 
 const $reshaping = Symbol("reshaping");
@@ -292,7 +292,7 @@ function takeOver(state: WithReshape, right: number, epoch: number, context: Con
   }
   if (!isWindowLoaded(state, right)) return undefined;
   const lsn = mergeLsn(replica, other, wiring.store);
-  const requests = logsHorizon(state) ? { ...noRequests, horizon: keepsAll } : noRequests;
+  const requests = { ...noRequests, horizon: keepsAll };
   const mark = { kind: "absorb" as const, right, rightLsn: other.lsn, rightHash: other.hash, after: replica.lsn };
   const body = { ...noChanges, requests, rowsDelta: other.rows, bytesDelta: other.bytes, mark, lsn };
   return submitMark(state, "absorb", epoch, replica.seq, context, body);

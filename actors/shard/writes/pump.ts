@@ -3,7 +3,6 @@
 // - A rejection without an append requires the right to serve strong reads, since a deposed primary has stale rows.
 // - A write waits for rows that are not cached or not copied yet. Only later writes to the same rows wait behind it.
 
-import { supports } from "../../../src/base/config/versions.js";
 import { byteText } from "../../../src/base/kernel/bytes.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import type { Effects } from "../../../src/base/kernel/effect.js";
@@ -32,7 +31,6 @@ import {
   inFlight,
   isRedirected,
   logIsMoving,
-  logsHorizon,
   mayServe,
   needsCheckpoint,
   submitCheckpoint,
@@ -102,8 +100,6 @@ export function nextBatch(
 ): Batch {
   const time = countingTime(state, nowMs, budget, schema?.check);
   return createBatch({
-    format: supports(state.assignment, "recordSections") ? "tagged" : "legacy",
-    refersToChanges: logsHorizon(state),
     replica: state.replica,
     store: storeForBatch(state),
     window: state.window,
@@ -190,8 +186,7 @@ function addTo(state: WithWrites, batch: Batch, job: WriteJob, budget: Budget): 
   const { phase } = op;
   if (phase === undefined) return batch.isBlocked(op) ? "held" : addWrite(state, batch, job, budget);
   if (phase.kind === "reserve") return reserve(state, op.requestId, phase, batch.updatedLocks, budget);
-  const ignoresNulls = phase.kind === "prepare" && supports(state.assignment, "nullsNotUnique");
-  const steps = ignoresNulls ? ignoreNullClaims(state.config.table, op.steps) : op.steps;
+  const steps = phase.kind === "prepare" ? ignoreNullClaims(state.config.table, op.steps) : op.steps;
   return batch.addPhase(
     phase,
     withSharedClaims(state.config.table, steps, batch),

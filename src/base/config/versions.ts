@@ -27,34 +27,6 @@ export function tooOldMessage(process: string, version: number, clusterVersion: 
 }
 
 export const featureVersions = {
-  /** Log messages that hold records of several fragments. */
-  sharedMessages: 2,
-  /** Tagged sections in log records, and tagged lock entries. */
-  recordSections: 3,
-  /** Unique indexes ignore null values. */
-  nullsNotUnique: 3,
-  /** One shared subject per replica set, and subscriptions to selected subjects. */
-  replicaSetSubjects: 3,
-  /** A fragment's log can move to another stream. */
-  logMoves: 3,
-  /** Stores keep rows that belong to no replica, or that a copy has yet to compare. */
-  parkedRows: 3,
-  /** The first comparison of a move involves only its source and destination. */
-  pairedDigests: 3,
-  /** Continuous backups report their progress to the cluster. */
-  backupReports: 3,
-  /** Heartbeats that only renew the lease. */
-  renewals: 3,
-  /** Entries of the request window are bounded, and cached results are evicted before request ids. */
-  boundedRequestWindow: 4,
-  /** Case-insensitive indexes and claims use Unicode's canonical caseless matching. */
-  unicodeFolding: 4,
-  /** Stores compress rows. */
-  compression: 4,
-  /** Stores maintain digests of key ranges as rows change. */
-  rangeDigests: 4,
-  /** Replicas record which rows change, so that a parked copy catches up without reading the others. */
-  changeTracking: 4,
   /** Hash tables that may be split inside a partition. */
   partitionSplits: 5,
   /** One-off announced events, and factors for one group. */

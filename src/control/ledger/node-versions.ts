@@ -12,10 +12,6 @@ export function versionOf({ protocolVersion, incarnation }: Process): number {
   return protocolVersion ?? versionOfIncarnation(incarnation);
 }
 
-export function nodeSupports(node: Process, feature: Feature): boolean {
-  return versionOf(node) >= featureVersions[feature];
-}
-
 /** The rejection of a request that arrives before the cluster version has been raised far enough. */
 export function notRaised({ clusterVersion }: ClusterView): Fault {
   return fault("UNAVAILABLE", `${notRaisedMessage(clusterVersion)}; see: foreshard upgrade status`);

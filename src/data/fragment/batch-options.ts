@@ -6,7 +6,6 @@ import type { Position } from "../table/table.js";
 import type { ClaimRule } from "./claim-rule.js";
 import type { RowChange } from "./record.js";
 import type { Replica } from "./replica.js";
-import type { RecordFormat } from "./request-set.js";
 import type { QuotaCheck } from "./row-growth.js";
 import type { RowLocks } from "./row-locks.js";
 import type { RowTime } from "./step.js";
@@ -22,9 +21,6 @@ export interface RowRule {
 }
 
 export interface BatchOptions {
-  readonly format: RecordFormat;
-  /** Returned documents of any size are remembered (`window-results.ts`). From cluster version 4. */
-  readonly refersToChanges?: boolean;
   readonly replica: Replica;
   readonly store: Store;
   readonly window: RequestWindow;

@@ -5,9 +5,7 @@ import type { Bytes } from "../../base/kernel/bytes.js";
 import type { TransactionId } from "../query/phase.js";
 import {
   type AppliedWrite,
-  inLegacyFormat,
   type ReceiptRun,
-  type RecordFormat,
   type RequestSet,
   receiptKey,
   type TransactionOutcome,
@@ -32,9 +30,8 @@ export class BatchRequests implements RequestLookup {
     return this.outcomes.length > 0;
   }
 
-  toSet(format: RecordFormat): RequestSet {
-    const set = { writes: this.writes, receipts: this.receipts, outcomes: this.outcomes, legacyMarks: undefined };
-    return format === "tagged" ? set : inLegacyFormat(set);
+  toSet(): RequestSet {
+    return { writes: this.writes, receipts: this.receipts, outcomes: this.outcomes, legacyMarks: undefined };
   }
 
   /** A retry within this record gets `documents` even if they are too large to cache. */

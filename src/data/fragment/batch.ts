@@ -34,14 +34,7 @@ import { contains } from "./range.js";
 import { noReceipt, readReceipts, runsOf } from "./receipts.js";
 import { changeBytes, type RowChange, versionOf } from "./record.js";
 import { digestOf } from "./request-digest.js";
-import {
-  encodeOrReferToChanges,
-  encodeResult,
-  type RecordFormat,
-  type RequestSet,
-  receiptKey,
-  requestBytes,
-} from "./request-set.js";
+import { encodeOrReferToChanges, encodeResult, type RequestSet, receiptKey, requestBytes } from "./request-set.js";
 import type { ReservationCheck } from "./reservations.js";
 import { replyFull, returnedBytes, withUnchangedRows } from "./returned-documents.js";
 import { growthOf, type Replacement } from "./row-growth.js";
@@ -103,9 +96,6 @@ class RecordBatch implements Batch, ParticipantState {
     this.lookup = new BatchRequests(options.window, this.lsn);
   }
 
-  get format(): RecordFormat {
-    return this.options.format;
-  }
   get time(): RowTime {
     return this.options.time;
   }
@@ -122,7 +112,7 @@ class RecordBatch implements Batch, ParticipantState {
     return versionOf(this.lsn, this.changes.length);
   }
   get requests(): RequestSet {
-    return this.lookup.toSet(this.format);
+    return this.lookup.toSet();
   }
   get isEmpty(): boolean {
     return this.changes.length === 0 && !this.lookup.hasOutcomes;
@@ -189,7 +179,7 @@ class RecordBatch implements Batch, ParticipantState {
     if (why !== undefined) return { op: "fault", fault: why };
     if (reserved?.(updates) !== undefined) return "held";
     const documents = request.returnDoc === true ? updates.map(({ change }) => change.document ?? null) : undefined;
-    const result = documents && this.resultOf(documents);
+    const result = documents && encodeOrReferToChanges(documents);
     let size = requestBytes(requestId.length, result);
     for (const { change } of updates) size += changeBytes(change);
     if (size > limits.recordBytes) return { op: "fault", fault: tooLarge(size) };
@@ -237,10 +227,6 @@ class RecordBatch implements Batch, ParticipantState {
     return { op: "write", versions: [], vote: taken.told, ...(documents && { documents }) };
   }
 
-  private resultOf(documents: readonly (Bytes | null)[]): Bytes | undefined {
-    return this.options.refersToChanges === true ? encodeOrReferToChanges(documents) : encodeResult(documents);
-  }
-
   private recall(once: IdempotencyKey): OpResult {
     const wasApplied = this.wasApplied(once);
     if (wasApplied !== true) return { op: "fault", fault: wasApplied || notApplied };
@@ -283,7 +269,7 @@ class RecordBatch implements Batch, ParticipantState {
     for (const run of runsOf(receipts, first)) {
       const start = run.first - first;
       const documents = receipts[start]?.returnDoc && documentsOf(rows.slice(start, start + run.count));
-      const result = documents && this.resultOf(documents);
+      const result = documents && encodeOrReferToChanges(documents);
       this.bytes += requestBytes(receiptKey(run).length, result);
       this.lookup.addReceipts({ ...run, ...(result && { result }) }, documents);
     }

@@ -56,7 +56,6 @@ interface Held {
 type IndexingSteps = (entry: Bytes, start: number) => number;
 
 export interface ChunkOptions {
-  readonly compresses?: boolean | undefined;
   readonly maxBytes: number;
   readonly indexingSteps?: IndexingSteps | undefined;
   /** The destination's own rows, which are left out (`delta.ts`). */
@@ -73,7 +72,6 @@ export interface ChunksRequest {
   readonly maxBytes: number;
   readonly count: number;
   readonly indexes?: readonly IndexDef[];
-  readonly compresses?: boolean;
   /** The destination's key prefix, if it accepts sealed rows. */
   readonly prefix: number | null;
 }
@@ -81,7 +79,7 @@ export interface ChunksRequest {
 /** Reads up to `count` consecutive chunks. UNAVAILABLE if the replica is incomplete or at another LSN. */
 export function readChunks(
   store: Store,
-  { fragment, lsn, cursor, maxBytes, count, prefix, compresses }: ChunksRequest,
+  { fragment, lsn, cursor, maxBytes, count, prefix }: ChunksRequest,
   hash: Hash,
   seal: Seal,
   indexingSteps?: IndexingSteps,
@@ -90,7 +88,7 @@ export function readChunks(
   const replica = stored === undefined ? undefined : decodeReplicaMetadata(fragment, stored);
   if (replica === undefined || replica.lsn !== lsn || !isCompleteReplica(replica))
     return fail("UNAVAILABLE", `the local replica of fragment ${fragment} is incomplete or not at LSN ${lsn}`);
-  const options = { maxBytes, compresses, indexingSteps, sealing: prefix === null ? undefined : { prefix, seal } };
+  const options = { maxBytes, indexingSteps, sealing: prefix === null ? undefined : { prefix, seal } };
   const chunks: ChunkContents[] = [];
   for (let next: Bytes | null = cursor; next !== null && chunks.length < count; ) {
     const chunk = readChunkAt(store, replica, next, options, hash);
@@ -147,7 +145,7 @@ export function readChunkAt(
   const inRows = keyspace === rowsPart ? rowsAfter(replica, after, held, reading) : undefined;
   const next = inRows ?? windowAfter(replica, keyspace === windowKeyspace ? after : emptyBytes, reading);
   if (matcher !== undefined) writer.add(matchesPart, emptyBytes, matcher.bitmap);
-  const block = compressBlock(writer.block(), options.compresses === true ? store.compression : undefined);
+  const block = compressBlock(writer.block(), store.compression);
   return { block, digest: chunkDigest(block, hash), nextCursor: next ?? null, rowsRead: reading.rowsRead };
 }
 

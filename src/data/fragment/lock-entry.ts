@@ -22,7 +22,6 @@ import {
 } from "../query/phase.js";
 import type { Position } from "../table/table.js";
 import { expiryOf } from "./expiry.js";
-import type { RecordFormat } from "./request-set.js";
 
 /** The size of the suffix after the row's position: a zero byte and the transaction id. */
 export const lockSuffixBytes = 1 + idBytes;
@@ -65,7 +64,7 @@ export function lockRangeOfRow(position: Position): { readonly from: Position; r
 
 /** Msgpack never uses this byte, so no document begins with it. */
 const lockTag = 0xc1;
-const headers: Readonly<Record<RecordFormat, Bytes>> = { tagged: Uint8Array.of(lockTag), legacy: legacyLockHeader };
+const head = Uint8Array.of(lockTag);
 
 /** Whether the stored value at `start` is a lock entry rather than a document. */
 export function isLockEntry(stored: Bytes, start = 0): boolean {
@@ -78,7 +77,7 @@ export function isLiveRow(stored: Bytes, timeMs: number, start = 0): boolean {
 }
 
 function payloadStart(stored: Bytes, start: number): number {
-  return start + headers[stored[start] === lockTag ? "tagged" : "legacy"].length;
+  return start + (stored[start] === lockTag ? head : legacyLockHeader).length;
 }
 
 /** The state code comes first in the payload, so that it can be read without decoding. `read` is a shared lock. */
@@ -86,8 +85,7 @@ const codes = { held: 0, committed: 1, read: 2 } as const;
 /** Encoded instead of a document for a read lock. */
 const unchanged = 0;
 
-export function encodeLockEntry(entry: LockEntry, format: RecordFormat): Bytes {
-  const head = headers[format];
+export function encodeLockEntry(entry: LockEntry): Bytes {
   const home = encodeRowRef(entry.home);
   const others = entry.others?.map(encodeRowRef) ?? null;
   if (entry.state === "committed") return joinBytes(head, pack([codes.committed, home, others]));

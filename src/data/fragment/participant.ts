@@ -35,7 +35,6 @@ import {
 import { bytesOfChanges, nextLocks, nextUnlocks, outcomeBytes, type Unlock } from "./phase-records.js";
 import { receiptReader, receiptsByRow } from "./receipts.js";
 import { changeBytes, type RowChange } from "./record.js";
-import type { RecordFormat } from "./request-set.js";
 import { conflictingLocks, mayWait, type RowLock } from "./row-locks.js";
 import { executeStep, type RowTime, type Stored } from "./step.js";
 import type { RequestLookup } from "./window.js";
@@ -43,7 +42,6 @@ import type { RequestLookup } from "./window.js";
 /** The fragment's state, including the batch so far. */
 export interface ParticipantState {
   readonly lookup: RequestLookup;
-  readonly format: RecordFormat;
   readonly time: RowTime;
   /** Greater than the version of every row. */
   readonly nextVersion: number;
@@ -129,7 +127,7 @@ function prepare(phase: Prepare, steps: readonly WriteStep[], fragment: Particip
   const extrasAt = entryExtras(phase, steps);
   const entries = unlocked.map(({ position, document }) => {
     const entry = { state: "held", home: phase.home, document, ...extrasAt(position) } as const;
-    return { position: lockPosition(position, id), document: encodeLockEntry(entry, fragment.format) };
+    return { position: lockPosition(position, id), document: encodeLockEntry(entry) };
   });
   const intents = rowsWritten(drafts);
   const size = phase.staged
@@ -310,7 +308,7 @@ function end(phase: Extract<Phase, { kind: "end" }>, steps: readonly WriteStep[]
     const isDue = row !== undefined && (decided === undefined || !isWritten(row, at, fragment) || lacksVersion());
     if (isCommitted) done ??= once;
     const remembers = isCommitted && others.length > 0;
-    const left = remembers ? encodeLockEntry({ state: "committed", home, others }, fragment.format) : undefined;
+    const left = remembers ? encodeLockEntry({ state: "committed", home, others }) : undefined;
     const isHome = entry.others !== undefined;
     unlocks.push({ isHome, row: isDue ? row : undefined, entry: { position: at, document: left } });
   }

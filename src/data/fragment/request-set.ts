@@ -1,14 +1,11 @@
 // What one log record contributes to the request window: applied writes, receipts and transaction outcomes.
-// The primary chooses the format when it builds the record, and the set keeps it in the store, in copies and in
-// merges. Stored bytes thus depend only on the log, not on when a replica learns of a new cluster version.
+// A set from a record of release 0.2 keeps that format in the store, in copies and in merges, so stored bytes depend
+// only on the log.
 
 import { type Bytes, emptyBytes } from "../../base/kernel/bytes.js";
 import { pack, unpack } from "../../base/kernel/msgpack.js";
 import { decodeMarks, encodeMarks, type LegacyMark, resultMarkBytes } from "../legacy/request-marks.js";
 import type { TransactionId } from "../query/phase.js";
-
-/** `legacy` is readable by version 0.2, and is written until the cluster version is raised. */
-export type RecordFormat = "tagged" | "legacy";
 
 /** Consecutive changes of a record, from which the versions in a reply are derived. */
 export interface ChangeSpan {
@@ -55,11 +52,6 @@ export interface RequestSet {
 }
 
 export const noRequests: RequestSet = { writes: [], receipts: [], outcomes: [], legacyMarks: undefined };
-
-export function inLegacyFormat(set: RequestSet): RequestSet {
-  const { writes, receipts, outcomes, legacyMarks = encodeMarks(set) } = set;
-  return { writes, receipts, outcomes, legacyMarks };
-}
 
 /** Larger results are not cached. */
 const maxResultBytes = 4096;

@@ -1,15 +1,12 @@
 // In version 0.2, null is a value of a unique index like any other, and a router answers a scan for null by reading its
-// claim (the row that reserves a unique value). Once the cluster version is raised, those claims are obsolete:
+// claim (the row that reserves a unique value). Those claims are obsolete:
 // nodes ignore conflicts on them and refuse to read them.
 
 import { type Fault, fault } from "../../base/kernel/fault.js";
 import { keyOfPosition } from "../table/key.js";
-import type { KeyValue, Position, TableDef } from "../table/table.js";
+import type { Position, TableDef } from "../table/table.js";
 
 export type ClaimTable = Pick<TableDef, "partitioning" | "key" | "valuesOf">;
-
-/** Represents null in the key of a row that reserves a unique value. */
-export const nullKeyValue: KeyValue = ["null"];
 
 /** Whether the row at `position` reserves a unique value that has null in a field, or as a list member. */
 export function isNullClaim(table: ClaimTable, position: Position): boolean {

@@ -1,6 +1,5 @@
 // The keys under which a unique index over many fragments stores a row's values.
 // - A row with a missing field, a null or an object has no value. A list contributes each of its members.
-//   With `withNulls`, null is a value, as it is until the cluster version is raised (`legacy/null-claims.ts`).
 // - A stored key tags each field that came from a list. Its plain key has no tags: two rows clash exactly when they
 //   share a plain key, so a row with a list claims both. Routers of 0.2 claim only the stored key.
 // - Keys contain whole values (case-folded if the index ignores case), so a value that is too long is rejected.
@@ -9,7 +8,6 @@
 import { type Bytes, byteText, sameBytes } from "../../base/kernel/bytes.js";
 import { fail, ok, type Result } from "../../base/kernel/fault.js";
 import { invariant } from "../../base/kernel/invariant.js";
-import { nullKeyValue } from "../legacy/null-claims.js";
 import { decodeKey, encodeKey } from "../table/key.js";
 import type { IndexDef, KeyValue, Position } from "../table/table.js";
 import { comparedAs } from "./fold-case.js";
@@ -41,28 +39,17 @@ export function fieldValues(index: IndexDef, document: Document): FieldValues {
 export function storedKeys(
   index: IndexDef,
   document: Document | undefined,
-  withNulls = false,
   position?: Position,
 ): Result<readonly Bytes[]> {
   if (document === undefined) return ok([]);
-  const { keys, problem } = encodeKeys(claimedValues(index, document, position), withNulls);
-  return problem === undefined ? ok(withFormerKeys(index, document, keys, withNulls)) : tooLarge(index, problem);
+  const { keys, problem } = encodeKeys(claimedValues(index, document, position));
+  return problem === undefined ? ok(withFormerKeys(index, document, keys)) : tooLarge(index, problem);
 }
 
 /** The keys of a row that is already stored. A value that is too long for the index has none. */
-export function heldKeys(
-  index: IndexDef,
-  document: Document | undefined,
-  withNulls = false,
-  position?: Position,
-): readonly Bytes[] {
+export function heldKeys(index: IndexDef, document: Document | undefined, position?: Position): readonly Bytes[] {
   if (document === undefined) return [];
-  return withFormerKeys(
-    index,
-    document,
-    encodeKeys(claimedValues(index, document, position), withNulls).keys,
-    withNulls,
-  );
+  return withFormerKeys(index, document, encodeKeys(claimedValues(index, document, position)).keys);
 }
 
 function claimedValues(index: IndexDef, document: Document, position: Position | undefined): FieldValues {
@@ -76,24 +63,19 @@ export function isClaimedByPartition({ unique, values }: IndexDef): boolean {
   return unique === "partition" && values !== undefined;
 }
 
-function withFormerKeys(
-  index: IndexDef,
-  document: Document,
-  keys: readonly Bytes[],
-  withNulls: boolean,
-): readonly Bytes[] {
+function withFormerKeys(index: IndexDef, document: Document, keys: readonly Bytes[]): readonly Bytes[] {
   if (isClaimedByPartition(index)) return keys;
   const former = index.unicode ? lastingSpellings(index, document) : formerSpellings(index, document);
-  const all = [...keys, ...former.flatMap((values) => encodeKeys(values, withNulls).keys)];
+  const all = [...keys, ...former.flatMap((values) => encodeKeys(values).keys)];
   return all.length < 2 ? all : [...new Map(all.map((key) => [byteText(key), key])).values()];
 }
 
 /** `problem` says why some keys are missing. */
-export function encodeKeys(
-  values: FieldValues,
-  withNulls = false,
-): { readonly keys: readonly Bytes[]; readonly problem?: string | undefined } {
-  const fields = values.map((value) => keyValues(value, withNulls));
+export function encodeKeys(values: FieldValues): {
+  readonly keys: readonly Bytes[];
+  readonly problem?: string | undefined;
+} {
+  const fields = values.map((value) => keyValues(value));
   const count = fields.reduce((product, members) => product * members.length, 1);
   if (count === 0) return { keys: [] };
   if (count > maxValuesPerRow)
@@ -131,11 +113,10 @@ export function combinations<T>(choices: readonly (readonly T[])[]): T[][] {
   return choices.reduce<T[][]>((all, next) => all.flatMap((tuple) => next.map((one) => [...tuple, one])), [[]]);
 }
 
-function keyValues(value: Value | undefined, withNulls: boolean): readonly KeyValue[] {
+function keyValues(value: Value | undefined): readonly KeyValue[] {
   const members = uniqueMembers(value).map(
     (one): KeyValue => (typeof one === "boolean" ? ["boolean", Number(one)] : one),
   );
-  if (withNulls && (value === null || (Array.isArray(value) && value.includes(null)))) members.push(nullKeyValue);
   return Array.isArray(value) ? members.map((member) => [memberTag, member]) : members;
 }
 

@@ -55,20 +55,16 @@ export function isGlobalUnique({ values, refused }: IndexDef): boolean {
  * The row's unique values, as keys without list member tags. Two rows conflict exactly when they share one. May fail
  * with TOO_LARGE.
  */
-export function claimsOf(index: IndexDef, document: Document | undefined, withNulls = false): Result<readonly Bytes[]> {
-  const stored = storedKeys(index, document, withNulls);
+export function claimsOf(index: IndexDef, document: Document | undefined): Result<readonly Bytes[]> {
+  const stored = storedKeys(index, document);
   return stored.ok ? ok(stored.value.map(plainKey)) : stored;
 }
 
 /** The unique values that the steps must reserve or release in these indexes. Most writes change none. */
-export function claimChangesOf(
-  defs: readonly IndexDef[],
-  steps: readonly RowStep[],
-  withNulls = false,
-): Result<readonly ClaimChange[]> {
+export function claimChangesOf(defs: readonly IndexDef[], steps: readonly RowStep[]): Result<readonly ClaimChange[]> {
   const exchanges: ClaimChange[] = [];
   for (const step of steps) {
-    const changes = rowClaimChanges(defs, step, withNulls);
+    const changes = rowClaimChanges(defs, step);
     if (!changes.ok) return changes;
     if (changes.value.length === 0) continue;
     const tooLarge = changes.value.some(({ claimed }) => claimed.length > 0) ? sizeFault(defs, step) : undefined;
@@ -81,15 +77,14 @@ export function claimChangesOf(
 function rowClaimChanges(
   defs: readonly IndexDef[],
   { position, before, after, isExpired = false }: RowStep,
-  withNulls: boolean,
 ): Result<readonly ClaimChange[]> {
   const changes: ClaimChange[] = [];
   for (const index of defs) {
     const { name, fields, values } = index;
     if (values === undefined || !(isExpired || fields.some((field) => fieldDiffers(before, after, field)))) continue;
-    const needed = storedKeys(index, after, withNulls, position);
+    const needed = storedKeys(index, after, position);
     if (!needed.ok) return needed;
-    const had = heldKeys(index, before, withNulls, position);
+    const had = heldKeys(index, before, position);
     const released = without(had, needed.value);
     // Before a rebuild, the spelling that the row releases may be the only one that it has claimed.
     const isUncertain = !index.unicode && released.length > 0 && formerSpellings(index, before ?? {}).length > 0;
@@ -108,7 +103,7 @@ export function maxRowWithClaimsBytes(): number {
 }
 
 export function claimBytesOf(defs: readonly IndexDef[], document: Document | undefined, position?: Position): number {
-  return defs.reduce((sum, index) => sum + keyBytes(index.values ?? "", heldKeys(index, document, false, position)), 0);
+  return defs.reduce((sum, index) => sum + keyBytes(index.values ?? "", heldKeys(index, document, position)), 0);
 }
 
 function keyBytes(table: string, keys: readonly Bytes[]): number {

@@ -7,8 +7,8 @@ import type { IndexDef } from "../../../src/data/table/table.js";
 const exact: IndexDef = { id: 1, name: "n", fields: [["n"]], unique: "table", values: "t--n", unicode: true };
 const index: IndexDef = { ...exact, caseInsensitive: true };
 
-function faultOf({ home = "t--n", clusterVersion = 4, def = index, request = {} }): unknown {
-  const shards = new Map([[0, { table: { indexes: [def] }, assignment: { clusterVersion } }]]);
+function faultOf({ home = "t--n", def = index, request = {} }): unknown {
+  const shards = new Map([[0, { table: { indexes: [def] } }]]);
   const ops = [{ op: "write", phase: { kind: "prepare", home: { table: home } } }];
   return formerFoldingFault({ shards } as never, { parts: [{ fragment: 0, ops }], ...request } as never);
 }
@@ -16,7 +16,7 @@ function faultOf({ home = "t--n", clusterVersion = 4, def = index, request = {} 
 describe("a library of release 0.3 whose view predates the upgrade", () => {
   it("must refresh it before releasing a case-insensitive claim, and only then", () => {
     assert.equal(faultOf({}), tenantKeyChanged);
-    for (const other of [{ home: "t" }, { clusterVersion: 3 }, { def: exact }, { request: { point: {} } }])
+    for (const other of [{ home: "t" }, { def: exact }, { request: { point: {} } }])
       assert.equal(faultOf(other), undefined);
   });
 

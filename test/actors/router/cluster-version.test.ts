@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { decodeExecReply, encodeExec } from "../../../src/api/protocol/exec-codec.js";
 import { subjects } from "../../../src/base/names/subjects.js";
-import { nullKeyValue } from "../../../src/data/legacy/null-claims.js";
 import { valueDocument, valueKeySchema } from "../../../src/data/query/claims.js";
 import { encodeDocument } from "../../../src/data/query/document.js";
 import type { Op, OpResult } from "../../../src/data/query/exec.js";
@@ -51,7 +50,7 @@ describe("writes to a table with a unique index", function () {
   });
 
   it("ignore conflicts on the claim of null, and keep 0.2 clients from relying on it", () => {
-    const position = must(positionOf({ partitioning: "hash", key: valueKeySchema }, [[nullKeyValue]], hash));
+    const position = must(positionOf({ partitioning: "hash", key: valueKeySchema }, [[["null"]]], hash));
     const getClaim: Op = { op: "get", position, read: { level: "strong" } };
     let claims = -1;
     cluster.loses = (phase, fragment) => {

@@ -13,7 +13,7 @@ const byN = { id: 1, name: "byN", fields: [["n"]] };
 const remove = (key: string) => write("delete", key, {}, `delete-${key}`);
 
 /** `n2` has missed `change`, and the log no longer has those records. */
-function outdated(change: (n1: Node) => void, clusterVersion?: number): { log: FakeLog; n1: Node; n2: Node } {
+function outdated(change: (n1: Node) => void): { log: FakeLog; n1: Node; n2: Node } {
   const log = new FakeLog();
   const [n1, n2] = ["n1", "n2"].map((id) => new Node(id, log, { ...defaultCopyBounds, chunkBytes: 4096 })) as [
     Node,
@@ -29,7 +29,7 @@ function outdated(change: (n1: Node) => void, clusterVersion?: number): { log: F
   n1.tell({ kind: "checkpoint" });
   log.trim(log.records.at(-1)?.seq ?? 0);
   n2.restart();
-  n2.assign(1, "n1", ["n1"], clusterVersion === undefined ? {} : { clusterVersion });
+  n2.assign(1, "n1", ["n1"]);
   assert.equal(n2.state, "copying");
   return { log, n1, n2 };
 }
@@ -212,16 +212,10 @@ describe("shard: copying over existing rows", () => {
     assert.deepEqual([n2.state, n2.stores("k99"), n2.sees("k99")], ["copying", true, "UNAVAILABLE"]);
   });
 
-  it("copies everything from a source of an older version", () => {
-    const { n1, n2 } = outdated(changeFew, 3);
+  it("copies everything from a source that compares no rows", () => {
+    const { n1, n2 } = outdated(changeFew);
     assert.equal(copy(n2, n1, { isOldSource: true }), n1.rows);
     assertSame(n2, n1);
-  });
-
-  it("keeps no uncompared row while an older version could open the store", () => {
-    const { n1, n2 } = outdated(changeFew, 2);
-    copy(n2, n1, { limit: 1 });
-    assert.equal(n2.stores("k99"), false);
   });
 
   it("replaces a row that differs although its version is the same, if all rows are compared", () => {
@@ -235,17 +229,16 @@ describe("shard: copying over existing rows", () => {
   it("converges after any changes, also across a restart", () => {
     for (let seed = 1; seed <= 12; seed++) {
       const random = seededRandom(seed);
-      const clusterVersion = seed % 4 === 0 ? 3 : 4;
       const [deleted, added] = [random.below(5) / 4, random.below(3) * 150];
       const { n1, n2 } = outdated((primary) => {
         const keys = Array.from({ length: rows }, (_, n) => `k${n}`).filter(() => random.next() < deleted);
         const fresh = Array.from({ length: added + 1 }, (_, n) => put(`k${random.below(3 * rows)}`, -n));
         primary.exec(...keys.map(remove), ...(deleted === 1 && added === 0 ? [] : fresh));
-      }, clusterVersion);
+      });
       if (seed % 4 === 1) loseHistory(n1);
       copy(n2, n1, { limit: random.below(7) });
       n2.restart();
-      n2.assign(1, "n1", ["n1"], { clusterVersion });
+      n2.assign(1, "n1", ["n1"]);
       copy(n2, n1, { isOldSource: seed % 4 === 0 });
       assertSame(n2, n1, `seed ${seed}`);
     }

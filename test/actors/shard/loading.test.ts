@@ -245,12 +245,11 @@ describe("shard: uncached data", () => {
     assert.equal(log.story.at(-1), "lsn 3 epoch 3 epoch");
   });
 
-  it("is copied in chunks that are compressed from cluster version 4", () => {
-    const [plainBytes = 0, compressedBytes = 0] = [3, 4].map((clusterVersion) => {
+  it("is copied in compressed chunks", () => {
+    const [plainBytes = 0, compressedBytes = 0] = [false, true].map((compresses) => {
       start(300);
       const n4 = new Node("n4", log);
-      for (const { store } of [n1, n4]) store.compression = simCompression;
-      n1.assign(1, "n1", [], { clusterVersion });
+      if (compresses) for (const { store } of [n1, n4]) store.compression = simCompression;
       n4.assign(1, "n1", ["n1"], { reshaped: true });
       finish(n4, n1);
       assert.deepEqual([n4.rows, n4.sees("k299")], [300, { n: 299 }]);

@@ -193,6 +193,8 @@ export class Node implements World {
   readMs = 0;
   services: Services;
   port: ShardPort | undefined;
+  /** Whether the node offers its shared subject. */
+  sharesLog = false;
   asks: Ask[] = [];
   /** Outcomes of the next appends. Later ones are stored. */
   readonly appendOutcomes: AppendFault[] = [];
@@ -281,7 +283,12 @@ export class Node implements World {
       timing: defaultTiming,
       copyBounds: this.copyBounds,
     };
-    const wiring = { ...this.services, store: this.store, hash: testHash, sharedWriter: () => sharedWriter };
+    const wiring = {
+      ...this.services,
+      store: this.store,
+      hash: testHash,
+      sharedWriter: () => (this.sharesLog ? sharedWriter : undefined),
+    };
     const shard = createShard(config, wiring, prefix, everything);
     this.port = shard.port;
     kernel.spawn("shard", shard as Actor);
@@ -446,7 +453,7 @@ export class Node implements World {
       sources?: readonly string[];
       splitAt?: string;
       reshaped?: boolean;
-      mayShare?: boolean;
+      replicaSet?: number;
       clusterVersion?: number;
     } = {},
   ): void {
@@ -459,7 +466,7 @@ export class Node implements World {
       ...(options.reshaped === undefined ? {} : { reshaped: options.reshaped }),
       sparse: options.sources === undefined ? undefined : { sources: options.sources },
       clusterVersion: options.clusterVersion ?? protocolVersion,
-      mayShare: options.mayShare ?? false,
+      replicaSet: options.replicaSet,
       indexes: this.defs,
       split:
         options.splitAt === undefined

@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { subjects } from "../../../src/base/names/subjects.js";
-import { decodeRecord } from "../../../src/data/fragment/record.js";
 import { decodeShared, released } from "../../../src/replication/log/shared-message.js";
 import { testHash } from "../../hash.js";
 import { must } from "../../results.js";
@@ -12,7 +11,8 @@ import { anchorMessages, FakeLog, Node, put } from "./replica-world.js";
 function sharing() {
   const log = new FakeLog();
   const [n1, n2] = [new Node("n1", log), new Node("n2", log)];
-  n1.assign(1, "n1", [], { mayShare: true });
+  n1.sharesLog = true;
+  n1.assign(1, "n1", []);
   for (const node of [n1, n2]) node.lease(1e9);
   for (const n of [2, 3, 4]) n1.exec(put("a", n));
   const shared = log.subject(subjects.sharedLog(0, "n1"));
@@ -138,13 +138,10 @@ describe("shard: shared messages of the log", () => {
     assert.deepEqual(n1.outcome(waits), [5 * 4096]);
   });
 
-  it("appends a record that version 0.1 can read when such a node joins", () => {
-    const { log, story, n1 } = sharing();
-    n1.assign(1, "n1", [], { mayShare: false });
+  it("appends an ordinary record when the replicas change", () => {
+    const { log, n1 } = sharing();
+    n1.assign(1, "n1", [], { replicaSet: 7 });
     assert.equal(log.story.at(-1), "lsn 5 epoch 1 checkpoint");
-    for (const n of [6, 7, 8]) n1.exec(put("a", n));
-    const anchors = log.records.filter(({ bytes }) => must(decodeRecord(bytes, testHash)).continuation !== undefined);
-    assert.deepEqual([anchors.length, story()], [1, ["barrier", "lsn 4"]]);
   });
 
   it("retains the log from its anchor until the leader requests a checkpoint", () => {

@@ -8,7 +8,8 @@ import { FakeLog, finish, get, Node, put, servingAlone } from "./replica-world.j
 function damagedSharedMessage(): readonly [Node, Node] {
   const log = new FakeLog();
   const [n1, n2] = [new Node("n1", log), new Node("n2", log)];
-  n1.assign(1, "n1", [], { mayShare: true });
+  n1.sharesLog = true;
+  n1.assign(1, "n1", []);
   for (const node of [n1, n2]) node.lease(1e9);
   for (const n of [2, 3, 4]) n1.exec(put("a", n));
   log.subject(subjects.sharedLog(0, "n1")).records.at(-1)?.bytes.fill(0, 0, 4);

@@ -7,9 +7,10 @@ import {
   metadataWrite,
   type Replica,
 } from "../../../../src/data/fragment/replica.js";
-import { inLegacyFormat, noRequests } from "../../../../src/data/fragment/request-set.js";
+import { noRequests } from "../../../../src/data/fragment/request-set.js";
 import { sectionsBytes, writeSections } from "../../../../src/data/fragment/sections.js";
 import { decodeWindowEntry, encodeWindowEntry } from "../../../../src/data/fragment/window.js";
+import { inLegacyFormat } from "./memory-fragment.js";
 
 const bytes = fc.uint8Array({ maxLength: 12 });
 const count = fc.nat({ max: 2 ** 40 });

@@ -5,12 +5,9 @@ import fc from "fast-check";
 import { pack, unpack } from "../../../../src/base/kernel/msgpack.js";
 import { expiryOf } from "../../../../src/data/fragment/expiry.js";
 import { encodeLockEntry, isLiveRow, isLockEntry } from "../../../../src/data/fragment/lock-entry.js";
-import { receiptsFor } from "../../../../src/data/fragment/receipts.js";
 import { decodeRecord, encodeRecord, noChanges, zeroHash } from "../../../../src/data/fragment/record.js";
-import { digestOf } from "../../../../src/data/fragment/request-digest.js";
 import {
   encodeResult,
-  inLegacyFormat,
   noRequests,
   type RequestSet,
   requestBytes,
@@ -24,7 +21,7 @@ import { prepareIndexes } from "../../../../src/data/indexes/entries.js";
 import { markListBytes } from "../../../../src/data/legacy/request-marks.js";
 import { testHash } from "../../../hash.js";
 import { must } from "../../../results.js";
-import { documentOf, Fragment, idOf, placeOf, stepOf } from "./memory-fragment.js";
+import { asLegacyLock, documentOf, Fragment, idOf, inLegacyFormat, placeOf, stepOf } from "./memory-fragment.js";
 import { memoryWindow } from "./memory-window.js";
 
 const formats = ["legacy", "tagged"] as const;
@@ -108,20 +105,6 @@ describe("record formats", () => {
     assert.equal(decodeWindowEntry(pack([5, Uint8Array.of(3, 0, 0, 0, 1, 1, 0x61, 1)])), undefined);
   });
 
-  it("caches documents with the request id, where 0.2 reads them, unless the receipts have them", () => {
-    const fragment = new Fragment();
-    fragment.format = "legacy";
-    const [id, steps] = [idOf(1), [stepOf("put", "b", { n: 1 }), stepOf("put", "a", { n: 2 })]];
-    const once = { requestId: "r", digest: digestOf("r", steps), writes: 2, returnDoc: true } as const;
-    const receipts = receiptsFor({ requestId: "r", steps });
-    fragment.tell({ kind: "prepare", id, home: placeOf("b"), others: [], once, receipts }, ...steps);
-    fragment.tell({ kind: "end", id, committed: true }, ...steps);
-    assert.deepEqual(
-      fragment.window.find("r")?.documents,
-      steps.map(({ document }) => document),
-    );
-  });
-
   it("never underestimates the size of requests", () => {
     const set = { ...noRequests, writes: Array.from({ length: 10 }, (_, n) => setOf(n).writes).flat() };
     const size = Math.max(sectionsBytes(set), markListBytes(inLegacyFormat(set).legacyMarks ?? []));
@@ -130,7 +113,8 @@ describe("record formats", () => {
 
   for (const format of formats) {
     it(`hides a ${format} lock entry from reads and indexes`, () => {
-      const lock = encodeLockEntry({ state: "held", home: placeOf("a"), document: documentOf({ n: 1 }) }, format);
+      const tagged = encodeLockEntry({ state: "held", home: placeOf("a"), document: documentOf({ n: 1 }) });
+      const lock = format === "legacy" ? asLegacyLock(tagged) : tagged;
       assert.deepEqual(
         [isLockEntry(lock), isLiveRow(lock, 0), expiryOf(lock) === 0],
         [true, false, format === "legacy"],
@@ -148,11 +132,9 @@ describe("record formats", () => {
         ] as const;
         const published = phases.map((phase) => {
           fragment.format = phase.kind === "prepare" ? format : commitFormat;
-          return fragment.record((batch) => {
-            batch.addPhase(phase, [stepOf("put", "a", { n: 1 })]);
-            const record = throughLog({ requests: batch.requests, changes: batch.changes });
-            return visibleChanges(record, { partitioning: "range", key: { partition: "string" } }).length;
-          });
+          fragment.tell(phase, stepOf("put", "a", { n: 1 }));
+          return visibleChanges(throughLog(fragment.last), { partitioning: "range", key: { partition: "string" } })
+            .length;
         });
         assert.deepEqual([published, fragment.read("a"), fragment.entries], [[0, 1], { n: 1 }, 0]);
         assert.deepEqual(fragment.tell({ kind: "ask", id }, stepOf("check", "a")), { state: "committed" });

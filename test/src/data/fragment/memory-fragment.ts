@@ -2,17 +2,20 @@
 
 import assert from "node:assert/strict";
 import { limits } from "../../../../src/base/config/limits.js";
-import { byteText } from "../../../../src/base/kernel/bytes.js";
+import { byteText, joinBytes } from "../../../../src/base/kernel/bytes.js";
 import type { Batch, BatchOptions } from "../../../../src/data/fragment/batch.js";
 import { createBatch } from "../../../../src/data/fragment/batch.js";
 import type { ClaimRule } from "../../../../src/data/fragment/claim-rule.js";
 import { readRow, rowKey, rowValue } from "../../../../src/data/fragment/layout.js";
 import { isLockEntry } from "../../../../src/data/fragment/lock-entry.js";
 import { bytesOfChanges } from "../../../../src/data/fragment/phase-records.js";
+import type { FragmentRecord, RowChange } from "../../../../src/data/fragment/record.js";
 import { versionOf } from "../../../../src/data/fragment/record.js";
 import { emptyReplica } from "../../../../src/data/fragment/replica.js";
-import type { RecordFormat } from "../../../../src/data/fragment/request-set.js";
+import { noRequests, type RequestSet } from "../../../../src/data/fragment/request-set.js";
 import type { RowLock } from "../../../../src/data/fragment/row-locks.js";
+import { legacyLockHeader } from "../../../../src/data/legacy/lock-entries.js";
+import { encodeMarks } from "../../../../src/data/legacy/request-marks.js";
 import { decodeDocument, encodeDocument } from "../../../../src/data/query/document.js";
 import type { OpResult } from "../../../../src/data/query/exec.js";
 import type { Phase, PhaseReply, RowRef } from "../../../../src/data/query/phase.js";
@@ -41,7 +44,6 @@ export function plainBatch(
 ): Batch {
   const off = { rule: undefined, exchanges: undefined, watch: undefined, holds: new Map(), isPaused: false };
   return createBatch({
-    format: "tagged",
     replica,
     store,
     window,
@@ -52,13 +54,28 @@ export function plainBatch(
   });
 }
 
+export function inLegacyFormat(set: RequestSet): RequestSet {
+  const { writes, receipts, outcomes, legacyMarks = encodeMarks(set) } = set;
+  return { writes, receipts, outcomes, legacyMarks };
+}
+
+export function asLegacyLock(lock: Uint8Array): Uint8Array {
+  return joinBytes(legacyLockHeader, lock.subarray(1));
+}
+
+function asLegacyChange({ position, document }: RowChange): RowChange {
+  return { position, document: document !== undefined && isLockEntry(document) ? asLegacyLock(document) : document };
+}
+
 /** A fragment's primary. Each call writes one record. */
 export class Fragment {
   readonly rows = new Map<string, Uint8Array>();
   readonly holds = new Map<string, readonly RowLock[]>();
   window = memoryWindow();
   readonly replica = emptyReplica(16, 1, { from: new Uint8Array(0), to: undefined });
-  format: RecordFormat = "tagged";
+  /** `legacy` rewrites each record as release 0.2 would have logged it. */
+  format: "tagged" | "legacy" = "tagged";
+  last: Pick<FragmentRecord, "requests" | "changes"> = { requests: noRequests, changes: [] };
   logged = 0;
   largestRecordBytes = 0;
   exchanges: ClaimRule | undefined;
@@ -66,7 +83,6 @@ export class Fragment {
   record<T>(add: (batch: Batch) => T): T {
     const store = { get: (key: Uint8Array) => this.rows.get(byteText(key)), range: () => [] };
     const batch = plainBatch(this.replica, store, this.window, time, {
-      format: this.format,
       holds: this.holds,
       exchanges: this.exchanges,
     });
@@ -75,13 +91,18 @@ export class Fragment {
     this.logged++;
     this.largestRecordBytes = Math.max(this.largestRecordBytes, bytesOfChanges(batch.changes));
     const lsn = ++this.replica.lsn;
-    batch.changes.forEach(({ position, document }, at) => {
+    const { requests, changes } = batch;
+    this.last =
+      this.format === "tagged"
+        ? { requests, changes }
+        : { requests: inLegacyFormat(requests), changes: changes.map(asLegacyChange) };
+    this.last.changes.forEach(({ position, document }, at) => {
       const name = byteText(rowKey(1, position));
       if (document === undefined) this.rows.delete(name);
       else this.rows.set(name, rowValue(versionOf(lsn, at), document));
     });
     for (const [row, holds] of batch.updatedLocks) this.holds.set(row, holds);
-    this.window.add({ lsn, stampMs: 0, requests: batch.requests });
+    this.window.add({ lsn, stampMs: 0, requests: this.last.requests });
     return answer;
   }
 
