@@ -33,12 +33,13 @@ interface Interval {
 const largeKeyspaces = [0x03, 0x05, 0x07, 0x09, 0x0d, 0x10];
 /** A disk reads whole blocks, so some entries after a span are loaded with it. */
 const spareEntries = 8;
-/** How long an announcement explains a read. */
+/** How long an announcement explains a read, not counting stalls of the disk or the host. */
 const announcedMs = 3000;
 
 export class SimCache {
   /** No prefetch completes before this time. */
   stalledUntilMs = 0;
+  private readonly delays: { readonly fromMs: number; readonly untilMs: number }[] = [];
   private readonly keys = new Map<string, number>();
   /** Oldest first. */
   private readonly intervals: Interval[] = [];
@@ -67,6 +68,20 @@ export class SimCache {
     };
   }
 
+  /** Announced work may have to wait for this long from now. */
+  noteDelay(forMs: number): void {
+    this.delays.push({ fromMs: this.nowMs(), untilMs: this.nowMs() + forMs });
+  }
+
+  /** The age of the oldest announcement that still explains a read. */
+  private get maxAnnouncementAgeMs(): number {
+    const nowMs = this.nowMs();
+    return this.delays.reduceRight(
+      (ageMs, { fromMs, untilMs }) => (untilMs > nowMs - ageMs ? ageMs + Math.min(nowMs, untilMs) - fromMs : ageMs),
+      announcedMs,
+    );
+  }
+
   /** Returns the duration of a new prefetch. */
   startPrefetch(): number {
     this.counts.prefetches++;
@@ -77,7 +92,7 @@ export class SimCache {
     const atMs = this.nowMs();
     if (read instanceof Uint8Array) this.keys.set(byteText(read), atMs);
     else this.intervals.push({ ...this.boundsOf(read), atMs });
-    while ((this.intervals[0]?.atMs ?? atMs) < atMs - announcedMs) this.intervals.shift();
+    while ((this.intervals[0]?.atMs ?? atMs) < atMs - this.maxAnnouncementAgeMs) this.intervals.shift();
   }
 
   noteWrites(writes: readonly StoreWrite[]): void {
@@ -108,7 +123,7 @@ export class SimCache {
 
   private checkRead(key: Bytes): void {
     if (this.wasLoaded(key, this.conditions.keepMs)) return;
-    if (this.wasLoaded(key, announcedMs)) this.counts.evicted++;
+    if (this.wasLoaded(key, this.maxAnnouncementAgeMs)) this.counts.evicted++;
     else {
       const site = callers();
       this.counts.unplanned.set(site, (this.counts.unplanned.get(site) ?? 0) + 1);

@@ -97,6 +97,7 @@ export class Host implements World {
 
   pause(forMs: number): void {
     this.pausedUntilMs = Math.max(this.pausedUntilMs, this.parts.clock.nowMs + forMs);
+    this.cache?.noteDelay(forMs);
     this.parts.clock.at(this.pausedUntilMs, () => this.wakeUp());
   }
 

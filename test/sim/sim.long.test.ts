@@ -16,7 +16,9 @@ describe("simulation of many seeds", function () {
 
   it("passes fresh seeds of the combined workload, whose reads do not block", async () => {
     const reports = await passFresh({ seconds: 12, nodes: 5, combined: true }, { cpuSeconds: 200, minSeeds: 12 });
-    assertReadsPlanned(reports);
+    const uncached = reports.flatMap(({ seed, cache }) => (cache === undefined ? [] : [{ seed, cache }]));
+    assert.ok(uncached.length > 0, "no seed had cache misses");
+    for (const { seed, cache } of uncached) assert.doesNotThrow(() => assertReadsPlanned(cache), `seed ${seed}`);
   });
 
   it("passes fresh seeds with erratic load forecasts", async () => {

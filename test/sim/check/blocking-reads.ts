@@ -18,21 +18,8 @@ const exceptions: readonly RegExp[] = [
 /** A plan misses some reads if the replica changes while it is loaded. */
 const outdatedShare = 0.01;
 
-/** A plan's misses cluster, so a few seeds of many exceed their share. */
-const unluckyShare = 0.25;
-
-/** The share must hold for all runs together, and for most of them alone. Runs without cache misses are left out. */
-export function assertReadsPlanned(runs: readonly { readonly seed: number; readonly cache?: CacheCounts }[]): void {
-  const counted = runs.flatMap(({ seed, cache }) => {
-    if (cache === undefined) return [];
-    const sites = [...cache.unplanned].filter(([site]) => !exceptions.some((pattern) => pattern.test(site)));
-    const excess = sites.reduce((sum, [, reads]) => sum + reads, 0) - cache.prefetches * outdatedShare;
-    return [{ excess, text: `seed ${seed}:\n${sites.join("\n")}` }];
-  });
-  assert.ok(counted.length > 0, "no seed had cache misses");
-  const over = counted.filter(({ excess }) => excess > 0);
-  assert.ok(
-    counted.reduce((sum, { excess }) => sum + excess, 0) <= 0 && over.length <= counted.length * unluckyShare,
-    `uncached reads without a prefetch in ${over.map(({ text }) => text).join("\n")}`,
-  );
+export function assertReadsPlanned({ unplanned, prefetches }: CacheCounts): void {
+  const others = [...unplanned].filter(([site]) => !exceptions.some((pattern) => pattern.test(site)));
+  const count = others.reduce((sum, [, reads]) => sum + reads, 0);
+  assert.ok(count <= prefetches * outdatedShare, `uncached reads without a prefetch:\n${others.join("\n")}`);
 }

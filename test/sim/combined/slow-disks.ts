@@ -26,6 +26,7 @@ export function scheduleStall(world: World, random: Random, withinMs: number, on
     const { name, host } = pick(random, world.seatsOf("node"));
     if (host?.cache === undefined) return;
     host.cache.stalledUntilMs = world.clock.nowMs + stallMs;
+    host.cache.noteDelay(stallMs);
     world.options.trace.note(world.clock.nowMs, name, "stalls", () => `disk reads, for ${Math.round(stallMs)} ms`);
     onStall(stallMs);
   });
