@@ -278,9 +278,11 @@ class RecordBatch implements Batch, ParticipantState {
     const isCached = receipts.some((receipt) => receipt?.returnDoc);
     const returned = returnDoc && !isCached ? documentsOf(rows.slice(0, count)) : undefined;
     const documents = chosen === undefined ? returned : [chosen];
-    const result = documents && encodeResult(documents);
+    // A library of release 0.2 sends no receipts. Fewer documents than writes tell a retry that the span is not exact.
+    const inexact = rows.length < count && receipts.every((receipt) => receipt === undefined) ? [] : undefined;
+    const result = (documents && encodeResult(documents)) ?? (inexact && encodeResult(inexact));
     if (result !== undefined) this.bytes += requestBytes(requestId.length, result);
-    this.lookup.addWrite({ requestId, first, count, digest, ...(result && { result }) }, documents);
+    this.lookup.addWrite({ requestId, first, count, digest, ...(result && { result }) }, documents ?? inexact);
   }
 
   deleteExpired(positions: readonly Position[]): void {

@@ -32,12 +32,17 @@ export function repeatedReply(
   if (isOther || found.count !== writesIn(steps)) return requestIdReused(requestId);
   const carried = recallFromReceipts(request, lookup);
   if (carried !== undefined) return withUnchangedRows(carried, steps, options);
+  const isInexact = (found.documents?.length ?? found.count) < found.count;
   const repeated = {
     ...replyOf(found.lsn, found.first, found.count),
-    ...(found.mayBeLegacyCommit && { isUnverified: true as const }),
+    ...((found.mayBeLegacyCommit || isInexact) && { isUnverified: true as const }),
   };
   if (returnDoc === undefined) return repeated;
-  return withUnchangedRows({ ...repeated, documents: found.documents ?? steps.map(() => null) }, steps, options);
+  return withUnchangedRows(
+    { ...repeated, documents: found.documents?.length ? found.documents : steps.map(() => null) },
+    steps,
+    options,
+  );
 }
 
 function isValid({ act, document }: WriteStep): boolean {
