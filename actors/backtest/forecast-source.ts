@@ -3,11 +3,12 @@
 
 import { quietForecaster, type SeriesNews } from "../../src/api/protocol/forecast.js";
 import type { Policy } from "../../src/base/config/policy.js";
-import type { Loads } from "../../src/control/plan/loads.js";
+import { dayMs } from "../../src/base/text/time-zone.js";
+import type { DayLoads, Loads } from "../../src/control/plan/loads.js";
+import { dayAheadHistorySteps, dayAheadSteps, forecastDayAhead } from "../../src/prediction/forecast/day-ahead.js";
 import { quantileCount } from "../../src/prediction/forecast/quantiles.js";
 import { createForecastCache } from "../forecaster/forecast-cache.js";
 import { buildLoadForecast, type LoadForecast, type Steps } from "../leader/planner/load-forecast.js";
-import { createDaySource } from "./day-source.js";
 import type { Demand } from "./demand.js";
 import { type Mix, rateOf } from "./mix.js";
 import { firstStepOf, forecastSteps, type RecordedForecasts } from "./recorded-forecasts.js";
@@ -123,3 +124,43 @@ const emptyRecord = {
   late: 0,
 };
 const forecaster = quietForecaster("f1");
+
+// Supplies the simulated leader with the next day's load of each time-shifted series, from the completed slots only.
+// Special days are not applied.
+
+const stepMs = dayMs / dayAheadSteps;
+/** The day is planned and forecast less often than in a cluster, which keeps a run short. */
+const planEveryMs = stepMs / 2;
+const forecastEverySteps = 12;
+
+/** `startMs` is the planner's time at the start of the run. The returned function takes ascending times. */
+function createDaySource(demand: Demand, startMs: number): (wallMs: number) => DayLoads | undefined {
+  const { intervalMs, lanes, series, leadSlots } = demand;
+  const pasts = lanes.map((): number[] => []);
+  let days: (Float32Array | undefined)[] = [];
+  let first = Math.ceil(startMs / stepMs);
+  let plannedMs = Number.NEGATIVE_INFINITY;
+
+  function meanOf(lane: number, step: number): number {
+    const { series: at = 0, lagSlots = 0 } = lanes[lane] ?? {};
+    const slotOf = (of: number): number => (of * stepMs - startMs) / intervalMs + leadSlots - lagSlots;
+    const values = series[at]?.values.subarray(Math.floor(slotOf(step)), Math.ceil(slotOf(step + 1)));
+    return values?.length ? values.reduce((sum, value) => sum + value, 0) / values.length : 0;
+  }
+
+  return (wallMs) => {
+    if (wallMs - plannedMs < planEveryMs) return undefined;
+    plannedMs = wallMs;
+    const observed = Math.floor((wallMs - ((wallMs - startMs) % intervalMs)) / stepMs);
+    if (observed - first >= forecastEverySteps) {
+      for (; first < observed; first++) for (const [lane, past] of pasts.entries()) past.push(meanOf(lane, first));
+      days = pasts.map((past) => forecastDayAhead(past.slice(-dayAheadHistorySteps)));
+    }
+    if (days[0] === undefined) return undefined;
+    const age = Math.floor(wallMs / stepMs) - first;
+    const loads = new Float32Array(lanes.length * dayAheadSteps).map(
+      (_, at) => days[Math.floor(at / dayAheadSteps)]?.[(at + age) % dayAheadSteps] ?? 0,
+    );
+    return { stepMs, steps: dayAheadSteps, loads };
+  };
+}

@@ -7,23 +7,24 @@ import { awaitsRaise } from "../../src/base/config/versions.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import { type Fault, fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { quoted } from "../../src/base/kernel/quoted.js";
+import { schemaFault } from "../../src/control/ledger/capacity.js";
 import { fenceHolds } from "../../src/control/ledger/drop-fence.js";
 import type { Incident, LedgerEvent } from "../../src/control/ledger/event.js";
 import { lastLsnOf } from "../../src/control/ledger/first-lsn.js";
-import { replicasOn, tableNamed } from "../../src/control/ledger/lookup.js";
+import { progressTableOf, replicasOn, tableNamed, userTableNamed } from "../../src/control/ledger/lookup.js";
 import { notRaised } from "../../src/control/ledger/node-versions.js";
 import type { ClusterView } from "../../src/control/ledger/view.js";
-import { alterTable } from "./alter-table.js";
+import { tenantKeyProblem } from "../../src/data/table/tenant.js";
+import type { SpecialCalendar } from "../../src/prediction/forecast/calendar.js";
 import { reportBackup } from "./backup-reports.js";
-import { setCalendar } from "./calendar.js";
 import type { LeaderConfig } from "./config.js";
 import type { Draft } from "./draft.js";
-import { createIndex, dropIndex } from "./indexes.js";
+import { createIndex, dropIndex, nameForValues } from "./indexes.js";
 import { onCancelCommand, onMoveCommand, onReplicasCommand, onRollbackCommand } from "./moves/commands.js";
+import { alteredPartitionSplits } from "./partition-splits.js";
 import { policyOf } from "./planner.js";
 import { forgetTrial } from "./policy-trial.js";
 import { putProfile } from "./profiles.js";
-import { createProgressTable } from "./progress-table.js";
 import { removeQuota, setQuota } from "./quotas.js";
 import { mergeFragments, splitFragment } from "./reshape.js";
 import { importRevocations, revokeCredentials } from "./revocations.js";
@@ -209,4 +210,65 @@ function scalingMistake({ partitions }: LeaderConfig, view: ClusterView, { scali
 
 function unknownNode(node: string): { ok: false; fault: Fault } {
   return fail("UNKNOWN_NODE", `there is no node ${quoted(node)}`);
+}
+
+// Turns a request to alter a table into ledger events. Repairs then add or remove replicas.
+
+function alterTable(
+  view: ClusterView,
+  request: Extract<AdminRequest, { kind: "alterTable" }>,
+): Result<readonly LedgerEvent[]> {
+  const table = userTableNamed(view, request.name);
+  if (table === undefined) return fail("UNKNOWN_TABLE", `there is no table ${quoted(request.name)}`);
+  const problem = request.tenantKey == null ? undefined : tenantKeyProblem(request.tenantKey, table.key);
+  if (problem !== undefined) return fail("BAD_REQUEST", problem);
+  const why = schemaFault(view, table.name, request.schema);
+  if (why !== undefined) return { ok: false, fault: why };
+  const splits = alteredPartitionSplits(view, table, request.partitionSplits);
+  if (!splits.ok) return splits;
+  const schema = changed(table.schema, request.schema);
+  const replicas = request.replicas ?? table.replicas;
+  const ttlMs = changed(table.ttlMs, request.ttlMs);
+  const tenantKey = changed(table.tenantKey, request.tenantKey);
+  const keepsRules = ttlMs === table.ttlMs && tenantKey === table.tenantKey && schema === table.schema;
+  if (keepsRules && replicas === table.replicas && splits.value === table.partitionSplits) return ok([]);
+  const settings = {
+    ...(ttlMs !== undefined && { ttlMs }),
+    ...(tenantKey !== undefined && { tenantKey }),
+    ...(schema !== undefined && { schema }),
+    ...(splits.value && { partitionSplits: splits.value }),
+  };
+  const hidden = [...view.tables.values()].filter((one) => one.valuesOf === table.name && one.replicas !== replicas);
+  return ok([
+    { kind: "tableAltered", table: table.id, replicas, ...settings },
+    ...hidden.map(({ id }) => ({ kind: "tableAltered", table: id, replicas }) as const),
+  ]);
+}
+
+/** An omitted setting is unchanged, and null removes it. */
+function changed<T>(current: T | undefined, given: T | null | undefined): T | undefined {
+  return given === undefined ? current : (given ?? undefined);
+}
+
+// Turns a request to set or clear the calendar of special days into a ledger event.
+
+function setCalendar(view: ClusterView, calendar: SpecialCalendar | undefined): Result<readonly LedgerEvent[]> {
+  if (view.partition !== 0)
+    return fail("BAD_REQUEST", "the calendar is stored in the first control partition; send the request to its leader");
+  // An event would make the forecasters rebuild every series.
+  if (JSON.stringify(calendar) === JSON.stringify(view.calendar)) return ok([]);
+  return ok([{ kind: "calendarChanged", ...(calendar && { calendar }) }]);
+}
+
+// Creates the hidden table in which a table's range updates record their progress. It is dropped with that table.
+
+function createProgressTable(state: LeaderState, draft: Draft, owner: string): Result<readonly LedgerEvent[]> {
+  const { view } = draft;
+  const table = userTableNamed(view, owner);
+  if (table === undefined) return fail("UNKNOWN_TABLE", `there is no table ${quoted(owner)}`);
+  if (progressTableOf(view, owner) !== undefined) return ok([]);
+  // No index has the id 0, so the name is not that of a dropped index either.
+  const name = nameForValues(state, view, `${owner}--updates`, 0);
+  const shape = { partitioning: "hash", key: { partition: "string" }, fragments: 1, splitAt: [] } as const;
+  return makeTable(state, draft, { kind: "createTable", name, replicas: table.replicas, ...shape }, owner);
 }

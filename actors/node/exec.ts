@@ -6,6 +6,7 @@
 // - The client group derives from the identity that the NATS server attached, here or at a router.
 
 import { decodeExec } from "../../src/api/protocol/exec-codec.js";
+import { tenantKeyChanged, usesTenantKey } from "../../src/api/tenant/planned-key.js";
 import { limits } from "../../src/base/config/limits.js";
 import type { Flow } from "../../src/base/flow/fair-queue.js";
 import type { Context } from "../../src/base/kernel/context.js";
@@ -13,9 +14,11 @@ import { type Effects, none, type Request } from "../../src/base/kernel/effect.j
 import { type Fault, fault } from "../../src/base/kernel/fault.js";
 import { rejected } from "../../src/base/kernel/rejected.js";
 import { partitionOfFragment } from "../../src/base/names/subjects.js";
+import { relationOf } from "../../src/control/ledger/history.js";
 import { resolvesTransaction } from "../../src/data/fragment/participant.js";
 import type { ExecRequest, FragmentOps, Op, OpResult } from "../../src/data/query/exec.js";
 import { isRangePhase } from "../../src/data/query/phase.js";
+import type { TableDef } from "../../src/data/table/table.js";
 import { backupGroup, groupOf, otherGroup, unnamedGroup } from "../../src/prediction/load/group.js";
 import { opRequestBytes } from "../../src/prediction/load/kinds.js";
 import { QueryRecorder } from "../../src/prediction/load/query-recorder.js";
@@ -23,12 +26,9 @@ import { isTenantGroup, noTenant } from "../../src/prediction/load/tenant-group.
 import { estimatedWork } from "../../src/prediction/load/work.js";
 import { admit, isQueued } from "./admission.js";
 import { deniedResults, type Restricted, restrictBatch } from "./credentials.js";
-import { formerFoldingFault } from "./former-folding.js";
 import { finish, holdFor, onDone } from "./jobs.js";
 import { refuseBeyondRates } from "./rates.js";
-import { historyFault } from "./sender-history.js";
 import type { Access, Counted, Job, NodeState, TenantParts } from "./state.js";
-import { denyOutdated } from "./tenant-keys.js";
 import { divideByTenant, profilesOf, tenantCell } from "./tenants.js";
 
 const fullRetryMs = 50;
@@ -281,4 +281,66 @@ function cellOf(
         : tenantCell(sampling, profilesOf(state), { fragment, table: slot.table }, group, tenant, workOf(ops)),
     tally: sampling.tallies.of(partitionOfFragment(fragment), slot.table.id),
   };
+}
+
+// Rejects requests that a client planned with a view from another history of the cluster. After a rollback or restore,
+// the same ids can name other tables and fragments.
+
+// A client reacts to this code by refreshing its view.
+const behind = fault(
+  "WRONG_FRAGMENT",
+  "this node does not have the client's metadata yet, as happens briefly after a restart or an election",
+);
+const otherHistory = fault(
+  "WRONG_FRAGMENT",
+  "this node does not know the history of the client's metadata; the cluster may have been restored or rolled back",
+);
+
+export function historyFault({ partitions }: NodeState, { point, parts }: ExecRequest): Fault | undefined {
+  if (point === undefined) return undefined;
+  const view = partitions[partitionOfFragment(parts.at(-1)?.fragment ?? 0)]?.tail.view;
+  if (view === undefined) return behind;
+  const relation = relationOf(point, view);
+  if (relation !== "ahead") return relation === "included" ? undefined : otherHistory;
+  // A node may lag within a history. Behind an election, it cannot tell a lag from a rollback.
+  return point.history === (view.histories.at(-1)?.id ?? "") ? undefined : behind;
+}
+
+// Rejects the operations that a router planned with an outdated tenant key. It has narrowed their ranges by that key,
+// so they would miss rows.
+
+/** Adds the outdated operations to `denied`, which is undefined while it is empty. */
+function denyOutdated(
+  { shards }: NodeState,
+  parts: readonly FragmentOps[],
+  denied: Map<Op, Fault> | undefined,
+): Map<Op, Fault> | undefined {
+  let all = denied;
+  for (const { fragment, ops, tenantKey } of parts) {
+    const table = tenantKey === undefined ? undefined : shards.get(fragment)?.table;
+    if (table === undefined || table.tenantKey === tenantKey) continue;
+    all ??= new Map();
+    for (const op of ops) if (usesTenantKey(op) && !all.has(op)) all.set(op, tenantKeyChanged);
+  }
+  return all;
+}
+
+// Keeps a library of release 0.3 from releasing a valid claim of a case-insensitive index. While its view predates the
+// upgrade, it compares accents differently, and may conclude that the claim's owner no longer has the value.
+
+/** Call for requests of clients. The fault makes the library refresh its view and start again. */
+export function formerFoldingFault({ shards }: NodeState, { point, parts }: ExecRequest): Fault | undefined {
+  if (point !== undefined) return undefined;
+  const isAffected = parts.some(({ fragment, ops }) => {
+    const slot = shards.get(fragment);
+    return slot !== undefined && ops.some((op) => releasesClaim(slot.table, op));
+  });
+  return isAffected ? tenantKeyChanged : undefined;
+}
+
+/** Such a transaction writes only the claim, which is therefore its home, and checks the owner's version. */
+function releasesClaim({ indexes = [] }: TableDef, op: Op): boolean {
+  if (op.op !== "write" || op.phase?.kind !== "prepare") return false;
+  const { table } = op.phase.home;
+  return indexes.some(({ caseInsensitive, values }) => caseInsensitive && values === table);
 }

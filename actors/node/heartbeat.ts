@@ -7,6 +7,7 @@
 //   limit on outstanding ones.
 // - Heartbeats go to the last leader that replied while the ledger still names it, and otherwise to all candidates.
 
+import type { DiskReport, ReplicaStatus } from "../../src/api/protocol/control.js";
 import {
   decodeHeartbeatAnswer,
   type Heartbeat,
@@ -16,23 +17,27 @@ import {
 import { salvageHeartbeatAnswer } from "../../src/api/protocol/heartbeat-salvage.js";
 import type { Timing } from "../../src/base/config/limits.js";
 import { protocolVersion } from "../../src/base/config/versions.js";
+import { type Bytes, emptyBytes } from "../../src/base/kernel/bytes.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import type { AskOutcome, Effect, Effects, Ticket } from "../../src/base/kernel/effect.js";
 import { isFields } from "../../src/base/kernel/fields.js";
+import { pack } from "../../src/base/kernel/msgpack.js";
 import { rejected } from "../../src/base/kernel/rejected.js";
 import { type FragmentId, partitionOfFragment, subjects } from "../../src/base/names/subjects.js";
+import { cutSnapshot } from "../../src/control/ledger/snapshot.js";
+import type { NodeSpace } from "../../src/control/storage/space.js";
+import { metadataRange } from "../../src/data/fragment/layout.js";
+import { isEmptyRange } from "../../src/data/fragment/store.js";
 import { stallOf } from "../../src/prediction/load/disk.js";
-import { type CpuPressure, mayStall } from "../../src/prediction/load/pressure.js";
-import { diskReport, selectViewPart } from "./disk-report.js";
-import { isIdle, isWorking, maySkipHeartbeat } from "./idleness.js";
+import { type CpuPressure, isSmallQuota, mayStall } from "../../src/prediction/load/pressure.js";
+import type { Reports } from "../shard/services/index.js";
 import { mayClaimName } from "./name-owner.js";
-import { discardParked, parkedFragments } from "./parking.js";
+import { discardParked, parkedBytes, parkedFragments } from "./parking.js";
 import { resumeTables } from "./pause.js";
 import { reportQuotas } from "./quotas.js";
-import { isFullHeartbeatDue, mayRenew, reportedOf } from "./renewal.js";
 import { noteReplay } from "./replay.js";
-import type { Beat, NodeState, PartitionState } from "./state.js";
-import { takeStatuses } from "./status-report.js";
+import type { Beat, NodeState, PartitionState, Reported, ShardSlot } from "./state.js";
+import { nodeTuning } from "./tuning.js";
 
 export const beatTimer = "beat";
 const incidentsPerBeat = 100;
@@ -246,4 +251,136 @@ export function takeLease(state: NodeState, partition: number): void {
 function tellShard(state: NodeState, fragment: FragmentId, kind: "checkpoint" | "verify"): Effects {
   const slot = state.shards.get(fragment);
   return slot === undefined ? [] : [{ kind: "tell", to: slot.actor, message: { kind } }];
+}
+
+// Decides whether a node may send a renewal, which is a heartbeat that only says that nothing has changed.
+// Invariant: the leader has acknowledged everything that a renewal omits, except free disk space.
+
+/** Refreshes free disk space, the capacity of peers, and monitors that have just started. */
+const fullEveryMs = { active: 2000, idle: 5000 };
+
+/** The values whose change requires a full heartbeat. They are compared by identity. */
+function reportedOf(state: NodeState, own: PartitionState, nowMs: number): Reported {
+  const { capacityQps, cpuLimit } = state.power.power;
+  const { recentSamples, parking, wiring } = state;
+  const values = [own.tail.view.seq, recentSamples.signals, capacityQps, cpuLimit, parking.ranges.length];
+  return { atMs: nowMs, values: [...values, wiring.store.space?.(), stallOf(wiring.store.io?.())] };
+}
+
+function isFullHeartbeatDue({ wasIdle }: NodeState, { reported }: PartitionState, nowMs: number): boolean {
+  return reported === undefined || nowMs - reported.atMs >= fullEveryMs[wasIdle ? "idle" : "active"];
+}
+
+function mayRenew(state: NodeState, own: PartitionState, now: Reported): boolean {
+  const { leaving } = state;
+  const { reports, quotas } = state.services;
+  const { reported, tail } = own;
+  if (reported === undefined || isFullHeartbeatDue(state, own, now.atMs)) return false;
+  if (leaving || own.reportAll || own.unreported.size > 0 || reports.incidents.length > 0 || quotas.isActive)
+    return false;
+  for (const fragment of reports.changed)
+    if (partitionOfFragment(fragment) === tail.view.partition && reports.statuses.has(fragment)) return false;
+  return now.values.every((value, at) => value === reported.values[at]);
+}
+
+// Halves the heartbeat rate of a node that has nothing to do. Its lease keeps its length, so failover is no slower.
+// Invariant: the interval is lengthened only by a prompt reply, so a lost heartbeat is repeated within the lease.
+
+const idleAfterMs = 1000;
+const promptReplyMs = 50;
+
+function isIdle(state: NodeState, nowMs: number): boolean {
+  const { activeAtMs, opsUnderWay, leaving, services, partitions } = state;
+  if (nowMs - activeAtMs < idleAfterMs || opsUnderWay > 0 || leaving || services.quotas.isActive) return false;
+  return !isSmallQuota(services.load.cpuLimit) && partitions.every(({ tail }) => tail.view.moves.size === 0);
+}
+
+/** Whether the replica is doing work that no request has started. */
+function isWorking({ state, indexes }: ReplicaStatus): boolean {
+  return (state !== "serving" && state !== "following") || indexes?.some(({ isWhole }) => !isWhole) === true;
+}
+
+/** Call after a heartbeat has been answered. */
+function maySkipHeartbeat(state: NodeState, { askedAtMs }: Beat, nowMs: number): boolean {
+  if (!state.wasIdle || state.beats.size > 0 || nowMs - askedAtMs > promptReplyMs) return false;
+  return state.partitions.every(({ reported, granted }) => reported !== undefined && granted === undefined);
+}
+
+// Selects the replica statuses for one heartbeat. Those that do not fit follow in the next ones, oldest change first.
+
+const { maxStatuses, maxBytes, minStatuses } = nodeTuning.statusReports;
+
+/** `unreported` holds the remainder of a full report. The caller removes what the leader has acknowledged. */
+function takeStatuses(
+  reports: Reports,
+  partition: number,
+  all: boolean,
+  unreported: Set<FragmentId>,
+  shards?: ReadonlyMap<FragmentId, ShardSlot>,
+): Pick<Heartbeat, "statuses" | "all" | "more"> {
+  const due = [...(all ? reports.statuses.keys() : reports.changed)]
+    .filter((fragment) => partitionOfFragment(fragment) === partition)
+    .flatMap((fragment) => reports.statuses.get(fragment) ?? []);
+  const statuses = due.slice(0, maxStatuses).map((status) => {
+    const tail = status.state === "serving" ? shards?.get(status.fragment)?.trend?.tail : undefined;
+    return tail === undefined ? status : { ...status, tail };
+  });
+  while (statuses.length > minStatuses && pack(statuses).length > maxBytes) statuses.length >>= 1;
+  for (const { fragment } of statuses) reports.markSent(fragment);
+  if (all)
+    for (const { fragment } of due.slice(statuses.length)) {
+      reports.sendAgain(fragment);
+      unreported.add(fragment);
+    }
+  for (const fragment of unreported) if (!reports.statuses.has(fragment)) unreported.delete(fragment);
+  const hasMore = unreported.size > statuses.filter(({ fragment }) => unreported.has(fragment)).length;
+  return hasMore ? { statuses, all, more: true } : { statuses, all };
+}
+
+// Tells the leader how full a node's disk is and which ledger it belongs to, and sends it the stored view on request.
+// The view travels in heartbeats, because a leader has no permission to send requests to nodes.
+
+const partBytes = 128 * 1024;
+
+function diskReport(state: NodeState, { stored, upload, tail }: PartitionState): DiskReport {
+  const { services, wiring } = state;
+  const { marks, hasCopy, isComplete } = stored;
+  const hasReplicas = services.reports.statuses.size > 0 || !isEmptyRange(wiring.store, metadataRange);
+  const part = upload && (upload.parts[upload.index] ?? emptyBytes);
+  const space = spaceOf(state, tail.view.partition);
+  return { marks, hasCopy, isComplete, hasReplicas, part, rowsRead: services.load.rowsRead, ...(space && { space }) };
+}
+
+function spaceOf(state: NodeState, partition: number): NodeSpace | undefined {
+  const { store } = state.wiring;
+  const space = store.diskSpace?.();
+  if (space === undefined) return undefined;
+  let [rowBytes, foreignBytes, isSettled] = [0, 0, space.isSettled];
+  for (const { fragment, bytes, transfer } of state.services.reports.statuses.values()) {
+    rowBytes += bytes;
+    if (partitionOfFragment(fragment) !== partition) foreignBytes += bytes;
+    isSettled &&= transfer === undefined;
+  }
+  const { cachedReads = 0, diskReads = 0 } = store.io?.() ?? {};
+  return {
+    ...space,
+    isSettled,
+    rowBytes,
+    foreignBytes,
+    parkedBytes: parkedBytes(state),
+    reads: cachedReads + diskReads,
+  };
+}
+
+/** Selects the part of the stored view that the next heartbeat carries. Returns true if the selection has changed. */
+function selectViewPart(own: PartitionState, index: number | undefined): boolean {
+  const seq = own.stored.marks?.point.seq;
+  const before = own.upload?.seq === seq ? own.upload : undefined;
+  own.upload = index === undefined ? undefined : { seq, index, parts: before?.parts ?? partsOf(own) };
+  return index !== undefined && index !== before?.index;
+}
+
+function partsOf({ stored }: PartitionState): readonly Bytes[] {
+  const view = stored.load();
+  return view === undefined ? [] : cutSnapshot(view, partBytes);
 }

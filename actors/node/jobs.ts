@@ -8,6 +8,7 @@ import { fault, retryOf } from "../../src/base/kernel/fault.js";
 import type { FragmentId } from "../../src/base/names/subjects.js";
 import type { FragmentOps, Op, OpResult } from "../../src/data/query/exec.js";
 import { addAnyCopy, addTo } from "../../src/prediction/load/counter.js";
+import { KeyTrend } from "../../src/prediction/load/key-trend.js";
 import { isForAnyCopy, kindOf, opReplyBytes, opRequestBytes } from "../../src/prediction/load/kinds.js";
 import { endingOf, noteIn } from "../../src/prediction/load/tally.js";
 import { requestWork, returnedRows } from "../../src/prediction/load/work.js";
@@ -18,7 +19,6 @@ import type { ShardPort } from "../shard.js";
 import { recheckRead } from "./credentials.js";
 import { expedite } from "./expedite.js";
 import type { Job, NodeState, ShardSlot } from "./state.js";
-import { noteWrittenKeys } from "./tails.js";
 
 export function holdFor({ opsOfUsers }: NodeState, { user }: Job, count: number): void {
   if (user === undefined) return;
@@ -195,4 +195,15 @@ export function failPartsOf(state: NodeState, fragment: FragmentId, why: Fault):
     });
   }
   return effects;
+}
+
+// Follows the keys that are written to fragments of range tables, to find those that grow with time.
+
+function noteWrittenKeys(slot: ShardSlot, ops: readonly Op[], nowMs: number): void {
+  if (slot.table.partitioning !== "range") return;
+  for (const op of ops) {
+    if (op.op !== "write") continue;
+    slot.trend ??= new KeyTrend();
+    for (const { act, position } of op.steps) if (act !== "delete" && act !== "check") slot.trend.note(position, nowMs);
+  }
 }

@@ -195,7 +195,7 @@ export interface Beat {
   readonly reported: Reported | undefined;
 }
 
-/** A summary of a full heartbeat; see `renewal.ts`. */
+/** A summary of a full heartbeat; see `heartbeat.ts`. */
 export interface Reported {
   readonly atMs: number;
   readonly values: readonly unknown[];

@@ -1,42 +1,81 @@
 // Handlers for the `foreshard.query._cluster.<op>` operations that a router serves itself, mostly from its view.
 
+import { encodeLocations } from "../../src/api/protocol/location-codec.js";
 import type { BodyOf, OperationsAt } from "../../src/api/protocol/operations.js";
+import type { HotKeys } from "../../src/api/protocol/peer.js";
 import { linesThatFit, replyBytesOf, tablesPage } from "../../src/api/protocol/reply-page.js";
 import { limits } from "../../src/base/config/limits.js";
 import { toHex } from "../../src/base/kernel/bytes.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import type { Effects } from "../../src/base/kernel/effect.js";
-import { isName } from "../../src/base/names/subjects.js";
+import { fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
+import { isName, partitionOfFragment } from "../../src/base/names/subjects.js";
 import type { Incident, Loss } from "../../src/control/ledger/event.js";
+import { profileSchema } from "../../src/control/ledger/event.js";
+import { relationOf } from "../../src/control/ledger/history.js";
 import { incidentsKept, isOpen } from "../../src/control/ledger/incidents.js";
 import { versionOf } from "../../src/control/ledger/node-versions.js";
+import { revocationKey, revokedAtMs } from "../../src/control/ledger/revocations.js";
 import type { ClusterView, FragmentView, NodeView } from "../../src/control/ledger/view.js";
 import { ownedKeys } from "../../src/control/quota/quota.js";
 import { pathText } from "../../src/data/query/path.js";
 import { keyOfPosition } from "../../src/data/table/key.js";
 import type { IndexDef, KeyValue, RowKey, TableDef } from "../../src/data/table/table.js";
+import { calendarOf, daysOf } from "../../src/prediction/calendar/days.js";
+import type { SpecialCalendar } from "../../src/prediction/forecast/calendar.js";
+import { scheduleError } from "../../src/prediction/forecast/profile.js";
 import { decodeProfile } from "../../src/prediction/forecast/profile-form.js";
-import { calendarReply, decodeCalendar } from "./calendar.js";
 import { unknownTable } from "./errors.js";
 import { announceEvent, showOutlook } from "./expect.js";
-import { listHotKeys } from "./hot.js";
 import type { Leaders } from "./leaders.js";
+import type { Locations } from "./locations.js";
 import { listLocks } from "./locks.js";
 import type { NodeSurvey } from "./node-survey.js";
-import { requestPause } from "./pause.js";
-import { exportPlanning, importProfile } from "./planning.js";
 import { profileLines } from "./profile-lines.js";
 import { listJournalTables, readJournal } from "./queries/journal.js";
 import { exportUpdates, importUpdates } from "./queries/saved-updates.js";
 import { listQueries } from "./query-statistics.js";
 import type { PendingRequest } from "./request-tracker.js";
-import { exportRevocations, reportRevocation } from "./revocations.js";
 import type { Services } from "./services.js";
 import type { StartSubrequest } from "./subrequests.js";
 import type { TableChanges } from "./table-changes.js";
 import type { Transactions } from "./transactions/coordinator.js";
 import type { Drains, Drop } from "./transactions/drain.js";
-import { serveView } from "./view-pages.js";
+
+// Reports revocations of tenant credentials, from a view that includes all that were completed before the request.
+
+const revocationsPerPage = 10_000;
+const notLoaded = fault("UNAVAILABLE", "the router has not read the ledger yet; try again");
+
+function reportRevocation(
+  { barrier, locations, tracker }: Services,
+  pending: PendingRequest,
+  { tenant, id }: BodyOf<"tenantRevocation">,
+): Effects {
+  return barrier.wait(pending, 0, () => {
+    const [view] = locations.views();
+    if (view === undefined) return tracker.reject(pending, notLoaded);
+    const isIdRevoked = id !== undefined && view.revocations.has(revocationKey(tenant, id));
+    return tracker.reply(pending, { revokedAtMs: revokedAtMs(view, tenant), isIdRevoked });
+  });
+}
+
+/** Pages are ordered by key, so a revocation that is added meanwhile cannot hide another. */
+function exportRevocations(
+  { barrier, locations, tracker }: Services,
+  pending: PendingRequest,
+  { after = "", unless }: BodyOf<"exportRevocations">,
+): Effects {
+  return barrier.wait(pending, 0, () => {
+    const all = [...(locations.views()[0]?.revocations ?? [])].map(([key, { atMs }]) => [key, atMs] as const);
+    // Every change moves an entry to the end.
+    const revision = [all.length, ...(all.at(-1) ?? [])].join(":");
+    if (revision === unless) return tracker.reply(pending, { revision });
+    const rest = all.filter(([key]) => key > after).sort(([a], [b]) => (a < b ? -1 : 1));
+    const next = rest.length > revocationsPerPage ? rest[revocationsPerPage - 1]?.[0] : null;
+    return tracker.reply(pending, { revision, revocations: rest.slice(0, revocationsPerPage), next });
+  });
+}
 
 export interface ClusterServices extends Services {
   readonly leaders: Leaders;
@@ -319,4 +358,148 @@ function incidentsOf(views: readonly ClusterView[]): IncidentReport[] {
     .sort((a, b) => Number(isOpen(b)) - Number(isOpen(a)) || b.atMs - a.atMs)
     .slice(0, incidentsKept);
   return [...linesThatFit(listed, (one) => one)].sort((a, b) => b.atMs - a.atMs);
+}
+
+// Handles the operations that set and show the calendar of special days.
+
+function decodeCalendar({ timeZone, days }: BodyOf<"setCalendar">): Result<SpecialCalendar> {
+  const calendar = calendarOf({
+    timeZone: timeZone ?? "UTC",
+    days: days.map((day) => (typeof day === "string" ? { from: day } : day)),
+  });
+  return calendar.ok ? ok(calendar.value) : fail("BAD_REQUEST", calendar.why);
+}
+
+function calendarReply(view: ClusterView | undefined): object {
+  return { calendar: view?.calendar === undefined ? null : daysOf(view.calendar) };
+}
+
+// Collects the most frequently requested keys from all nodes, for one table or all.
+
+const maxFragments = 200;
+
+function listHotKeys(
+  { tracker, locations, survey }: Services & { readonly survey: NodeSurvey },
+  pending: PendingRequest,
+  name: string | undefined,
+): Effects {
+  const table = name === undefined ? undefined : locations.table(name);
+  if (name !== undefined && table === undefined) return tracker.reject(pending, unknownTable(name));
+  const which = table === undefined ? null : { partition: table.partition, id: table.def.id };
+  return survey.ask(pending, { kind: "hot", table: which }, (answers, silent) => {
+    const found = answers.flatMap(({ node, reply }) =>
+      "hot" in reply ? reply.hot.map((hot) => ({ ...hot, primary: node })) : [],
+    );
+    const lines = found
+      .sort((a, b) => b.perSecond - a.perSecond || a.fragment - b.fragment)
+      .slice(0, maxFragments)
+      .flatMap((hot) => lineOf(locations, hot) ?? []);
+    return tracker.reply(pending, { fragments: linesThatFit(lines, (line) => line), silent });
+  });
+}
+
+function lineOf(
+  locations: Locations,
+  { fragment, primary, perSecond, keys }: HotKeys & { readonly primary: string },
+): object | undefined {
+  const view = locations.views().find(({ partition }) => partition === partitionOfFragment(fragment));
+  const table = view?.tables.get(view.fragments.get(fragment)?.table ?? -1);
+  if (table === undefined) return undefined;
+  const hotKeys = keys.flatMap(([position, share]) => {
+    const key = keyOfPosition(table, position);
+    if (!key.ok) return [];
+    const [only] = key.value;
+    return [{ key: key.value.length === 1 ? only : key.value, share, perSecond: share * perSecond }];
+  });
+  return { fragment, table: table.name, primary, perSecond, keys: hotKeys };
+}
+
+// Pauses new transactions on all nodes and reports whether all locks have been released, for a consistent snapshot.
+
+function requestPause(
+  services: Services & { readonly survey: NodeSurvey },
+  pending: PendingRequest,
+  { token, forMs, tables }: BodyOf<"pauseTransactions">,
+): Effects {
+  const { tracker, locations, survey } = services;
+  return survey.ask(pending, { kind: "pause", token, forMs }, (answers, silent) => {
+    const paused = answers.flatMap(({ reply }) => ("paused" in reply ? reply.paused : []));
+    const free = new Set(paused.flatMap(({ quiet }) => quiet));
+    // No node reports a fragment whose primary is changing, so such a fragment counts as locked.
+    const quiet = locations
+      .views()
+      .flatMap((view) => [...view.fragments.values()].filter(({ table }) => isSelected(view.tables.get(table)?.name)))
+      .every(({ id }) => free.has(id));
+    const isComplete = silent.length === 0 && locations.ready();
+    return tracker.reply(pending, {
+      quiet: quiet && isComplete,
+      kept: isComplete && paused.every(({ kept }) => kept),
+    });
+  });
+
+  function isSelected(table: string | undefined): boolean {
+    return tables == null || (table !== undefined && tables.includes(table));
+  }
+}
+
+// Exports and imports the planner's settings in their stored form, for backups.
+
+function exportPlanning(
+  { barrier, locations, tracker }: Services,
+  pending: PendingRequest,
+  { skip }: BodyOf<"exportPlanning">,
+): Effects {
+  return barrier.wait(pending, 0, () => {
+    const views = locations.views();
+    const all = views.flatMap(({ profiles, pastReshapes }) => [
+      ...[...profiles.values()].sort((a, b) => (a.name < b.name ? -1 : 1)).map((profile) => ({ profile })),
+      ...pastReshapes.map((reshape) => ({ reshape })),
+    ]);
+    const items = linesThatFit(all.slice(skip), (item) => item);
+    const stored = views[0]?.policy;
+    return tracker.reply(pending, {
+      ...(stored && { policy: { fields: stored.policy, isFree: stored.isFree === true } }),
+      items,
+      next: skip + items.length < all.length ? skip + items.length : null,
+    });
+  });
+}
+
+/** Like a stored profile, it may name tables that do not exist. */
+function importProfile(
+  { leaders, tracker }: Services & { readonly leaders: Leaders },
+  pending: PendingRequest,
+  body: BodyOf<"importProfile">,
+  context: Context,
+): Effects {
+  const profile = profileSchema.safeParse(body.profile).data;
+  const problem = profile && profile.atMs === undefined ? scheduleError(profile.schedule, profile.timeZone) : undefined;
+  if (profile === undefined || problem !== undefined)
+    return tracker.reject(pending, fault("BAD_PROFILE", problem ?? "this is not an exported profile; use putProfile"));
+  const done = (): Effects => tracker.reply(pending, { profile: profile.name });
+  const request = { kind: "putProfile", profile } as const;
+  return leaders.submit({ pending, partition: 0, request, changes: true, done }, context);
+}
+
+// Serves the pages of a view to client libraries (`edge-views.ts`).
+// A client's view is declared obsolete only after this router has read the ledger to its end, because routers lag.
+
+function serveView(services: Services, pending: PendingRequest, body: BodyOf<"view">): Effects {
+  return serve(services, pending, body, false);
+}
+
+function serve(services: Services, pending: PendingRequest, body: BodyOf<"view">, isCurrent: boolean): Effects {
+  const { tracker, locations, barrier } = services;
+  const { partition, seq, skip, latest, held } = body;
+  const view = locations.views().find((candidate) => candidate.partition === partition);
+  if (view === undefined || view.partitions === 0)
+    return tracker.reject(
+      pending,
+      fault("UNAVAILABLE", `this router has no view of partition ${partition} yet; try again`),
+    );
+  const replaces = held !== undefined && relationOf(held, view) !== "included";
+  if ((latest === true || replaces) && !isCurrent)
+    return barrier.wait(pending, partition, () => serve(services, pending, body, true), body.seenSeq);
+  if (seq > 0 && view.seq <= seq && !replaces) return tracker.reply(pending, { unchanged: true, seq: view.seq });
+  return tracker.reply(pending, { view: encodeLocations(view, skip), ...(replaces && { replaces }) });
 }

@@ -1,6 +1,7 @@
 // Validates requests to `foreshard.query._cluster.<op>` and dispatches them to the component that executes them.
 // The router in a client library has only a partial view, so it forwards all of them to a router of the cluster.
 
+import type { ForecastQuery } from "../../src/api/protocol/forecast.js";
 import {
   type BodyOf,
   decodeBody,
@@ -14,13 +15,13 @@ import type { SupervisorRequest } from "../../src/api/protocol/supervisor.js";
 import { limits } from "../../src/base/config/limits.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import type { AskOutcome, Effects, Ticket } from "../../src/base/kernel/effect.js";
-import { type Fault, fault } from "../../src/base/kernel/fault.js";
+import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
 import { type Fields, isFields } from "../../src/base/kernel/fields.js";
 import type { Tickets } from "../../src/base/kernel/tickets.js";
 import { isName, subjects } from "../../src/base/names/subjects.js";
 import { type ClusterServices, clusterOps } from "./cluster-ops.js";
-import { unknownOperation } from "./errors.js";
-import { forecastQuery } from "./forecasts.js";
+import { unknownOperation, unknownTable } from "./errors.js";
+import type { Locations } from "./locations.js";
 import type { PendingRequest } from "./request-tracker.js";
 
 export interface ClusterRequests {
@@ -144,3 +145,21 @@ const noAnswer = fault(
   "the cluster did not answer in time; check whether the request took effect before trying again",
 );
 const noAnswerToQuestion = fault("DEADLINE_EXCEEDED", "the cluster did not answer in time; try again");
+
+// Converts a client's forecast request to a query for a forecaster, resolving the table name to fragments.
+
+function forecastQuery(
+  locations: Locations,
+  { table: name, fragment, group, horizon, skip }: BodyOf<"forecast">,
+): Result<ForecastQuery> {
+  const table = locations.table(name);
+  if (table === undefined) return { ok: false, fault: unknownTable(name) };
+  const fragments = locations.fragmentsIn(table, new Uint8Array(0), undefined).map(({ id }) => id);
+  const wanted = fragment === undefined || fragment === null ? fragments : fragments.filter((id) => id === fragment);
+  if (wanted.length === 0)
+    return fail(
+      "UNKNOWN_FRAGMENT",
+      `table ${name} has no fragment ${JSON.stringify(fragment)}; it has ${fragments.slice(0, 8).join(", ")}${fragments.length > 8 ? ", …" : ""}`,
+    );
+  return ok({ table: name, fragments: wanted, group: group ?? undefined, horizon, skip });
+}

@@ -11,6 +11,7 @@ import type { AskOutcome, Effect, Effects, Ticket } from "../../src/base/kernel/
 import { none } from "../../src/base/kernel/effect.js";
 import { type Fault, fault } from "../../src/base/kernel/fault.js";
 import { rejected } from "../../src/base/kernel/rejected.js";
+import type { NodeId } from "../../src/base/names/subjects.js";
 import { unsupportedByCluster } from "../../src/control/ledger/node-versions.js";
 import type { FragmentView } from "../../src/control/ledger/view.js";
 import { sameRange } from "../../src/data/fragment/range.js";
@@ -24,7 +25,7 @@ import { Call, type Operation, type Outcome } from "./call.js";
 import type { RouterConfig } from "./config.js";
 import { tableGone } from "./errors.js";
 import { faultIn } from "./faults.js";
-import type { Locations, ViewSource } from "./locations.js";
+import type { Located, Locations, ViewSource } from "./locations.js";
 import type { NodeQueues, SentBatch } from "./node-queues.js";
 import type { NodeWindows } from "./overload/node-windows.js";
 import { isRateLimit, rejectionFor } from "./overload/rejections.js";
@@ -32,7 +33,6 @@ import type { ShedReports } from "./overload/shed-reports.js";
 import { windowTuning } from "./overload/tuning.js";
 import { type RetryDecision, retryAfterMsOf, retryDecisionOf } from "./retry-decision.js";
 import { ScanWatchdog } from "./scan-watchdog.js";
-import { SilentNodes } from "./silent-nodes.js";
 
 export interface DispatcherPorts {
   readonly queues: NodeQueues;
@@ -382,4 +382,30 @@ function hasMoved(call: Call): boolean {
   return (
     tried === undefined || fragment.id !== tried.id || fragment.epoch !== call.epochTried || !sameRange(fragment, tried)
   );
+}
+
+// Chooses the replica for a weak read, avoiding nodes that have stopped replying. The ledger marks such a node as down
+// too, but not while JetStream elects a leader.
+
+/** Longer than an election. Any reply ends it sooner. */
+const avoidForMs = 10_000;
+
+class SilentNodes {
+  /** When each node last failed to reply, oldest first. */
+  private readonly sinceMs = new Map<NodeId, number>();
+
+  constructor(private readonly locations: Locations) {}
+
+  note(node: NodeId, { kind }: AskOutcome, nowMs: number): void {
+    this.sinceMs.delete(node);
+    if (kind !== "answer") this.sinceMs.set(node, nowMs);
+  }
+
+  readerOf(table: Located, fragment: FragmentView, { nowMs, random }: Context): NodeId {
+    const { sinceMs, locations } = this;
+    for (const [node, atMs] of sinceMs) if (nowMs - atMs > avoidForMs) sinceMs.delete(node);
+    const node = locations.readerOf(table, fragment, random, sinceMs);
+    // If all replicas are silent, the connection was probably at fault.
+    return sinceMs.has(node) ? locations.readerOf(table, fragment, random) : node;
+  }
 }

@@ -1,6 +1,6 @@
 // The progress of a restore, in a file of the user's choice, because the backup's folder may be read-only.
 // - A table is continued only if this restore created it, and only from the same rows.
-// - Only acknowledged rows are counted, in the order of `restore-order.ts`.
+// - Only acknowledged rows are counted, in the order that `restore-table.ts` chooses.
 
 import { rm } from "node:fs/promises";
 import * as z from "zod";

@@ -9,13 +9,13 @@ import { loadFragmentMap } from "../bulk/fragment-map.js";
 import { withRetries } from "../bulk/retry.js";
 import { type CheckedRow, createRowCheck } from "../bulk/row-check.js";
 import { bulkPageRows, readPages } from "../bulk/row-reader.js";
+import { compareRows, RowSorter } from "../bulk/row-sorter.js";
 import { createRowWriter } from "../bulk/row-writer.js";
 import { type Client, FaultError, type Row } from "../client/index.js";
 import { Digest } from "./contents.js";
 import type { SavedIndex } from "./manifest.js";
 import type { RateLimiter } from "./rate-limit.js";
 import type { RestoreCheckpoint } from "./restore-checkpoint.js";
-import { inRestoreOrder } from "./restore-order.js";
 import { hiddenTables, needsSplittable, type TablePlan } from "./restore-plan.js";
 import { updateWriter } from "./saved-updates.js";
 
@@ -228,4 +228,33 @@ class DigestsByExpiry {
       .sort()
       .join();
   }
+}
+
+// Chooses the order in which the rows of a backup are written. A table is copied in key order, so those rows are passed
+// on as they are read. Rows that changed later are in the order of time; they are sorted, and follow the others.
+// The order depends only on the backup, so an interrupted restore can skip the rows that it has written.
+
+type Blocks = AsyncIterable<readonly CheckedRow[]>;
+
+/** A smaller block may be in order by chance. */
+const minSortedBlock = { rows: 16, bytes: 32 * 1024 };
+
+/** No two rows may have the same key. */
+async function* inRestoreOrder(blocks: Blocks, signal: AbortSignal | undefined): Blocks {
+  const sorter = new RowSorter(signal);
+  try {
+    for await (const block of blocks) {
+      if (isSortedBlock(block)) yield block;
+      else await sorter.add(block);
+    }
+    yield* sorter.sorted();
+  } finally {
+    await sorter.close();
+  }
+}
+
+function isSortedBlock(rows: readonly CheckedRow[]): boolean {
+  const isLarge =
+    rows.length >= minSortedBlock.rows || rows.reduce((sum, { doc }) => sum + doc.length, 0) >= minSortedBlock.bytes;
+  return isLarge && rows.every((row, at) => compareRows(rows[at - 1] ?? row, row) <= 0);
 }

@@ -3,15 +3,17 @@
 // - After a failure, the tables that are complete stay, with their quotas and publications. With a checkpoint, the
 //   unfinished table stays too, and the next run continues it.
 
+import { decodeBody } from "../../src/api/protocol/operations.js";
+import { withRetries } from "../bulk/retry.js";
 import type { Client } from "../client/index.js";
+import { FaultError, type PublicationOptions } from "../client/index.js";
 import { planQuotas } from "./quota-plan.js";
 import { createRateLimiter } from "./rate-limit.js";
 import { RestoreCheckpoint } from "./restore-checkpoint.js";
 import { planRestore, type RestorePlan, type Selection, type TablePlan } from "./restore-plan.js";
-import { withQuotasSuspended } from "./restore-quotas.js";
-import { restoreSettings } from "./restore-settings.js";
+import { restoreQuotas, withQuotasSuspended } from "./restore-quotas.js";
 import { type RestoreRun, restoreTable, violationNote } from "./restore-table.js";
-import { readPublications } from "./settings.js";
+import { readPublications, supervisorAttempts } from "./settings.js";
 
 export interface CheckOptions extends Selection {
   /** Receives warnings, such as deviations from the backup. */
@@ -111,4 +113,36 @@ function runOf(client: Client, { hash }: RestorePlan, options: RestoreOptions): 
 
 function resultOf({ entry, options, rows, digest }: TablePlan, expired: number): Restored {
   return { table: entry.name, as: options.name, rows, digest, expired };
+}
+
+// Restores the quotas and publications of the restored tables.
+
+/** `names`: the new name of each table that is complete, by its name in the backup. */
+async function restoreSettings(run: RestoreRun, plan: RestorePlan, names: ReadonlyMap<string, string>): Promise<void> {
+  await restoreQuotas(run, { ...plan.quotas, names });
+  for (const { table: old, before, maxBytes } of plan.publications) {
+    const table = names.get(old);
+    if (table === undefined) continue;
+    if (before === undefined) run.note(`the backup lacks the options of ${old}'s publication; the defaults apply`);
+    // The stream's limit may have been edited in NATS to one that publishChanges refuses.
+    const hasLimit = maxBytes !== undefined && decodeBody("publishChanges", { table, maxBytes }).ok;
+    await publish(run, { table, past: true, before: before === true, ...(hasLimit && { maxBytes }) });
+  }
+}
+
+async function publish(run: RestoreRun, options: PublicationOptions): Promise<void> {
+  const { client, note } = run;
+  try {
+    await withRetries(() => client.admin.publishChanges(options), supervisorAttempts);
+  } catch (error) {
+    if (!(error instanceof FaultError)) throw error;
+    // A publication outlives its table and continues with the restored one.
+    if (error.code === "EXISTS") return;
+    if (options.past === true && error.detail.neededBytes !== undefined) {
+      note(`${options.table} publishes only new changes: its rows do not fit into the stream`);
+      return publish(run, { ...options, past: false });
+    }
+    const command = `foreshard changes publish ${options.table} --past${options.before ? " --before" : ""}`;
+    note(`the changes of ${options.table} are not published (${error.message}); run: ${command}`);
+  }
 }

@@ -1,19 +1,20 @@
 // The tables of a running backup, with the rows and changes that have been stored so far.
 
 import type { Hash } from "../../src/base/kernel/hash.js";
+import { packMessage } from "../../src/base/kernel/msgpack.js";
 import { watchPlaceOf } from "../../src/data/query/cursor.js";
 import type { WatchMark } from "../../src/data/query/query.js";
 import { withRetries } from "../bulk/retry.js";
 import type { Client } from "../client/index.js";
 import type { TableCheckpoint } from "./backup-checkpoint.js";
-import { ChangeBuffer } from "./change-buffer.js";
+import { keyId } from "./contents.js";
 import type { JournalPosition } from "./continuous/catalog.js";
 import { updateDecoder, writeDecoder } from "./continuous/change-writer.js";
 import type { RowWrite } from "./continuous/commit-order.js";
 import { identifyCluster } from "./continuous/journals.js";
 import { refusal } from "./faults.js";
 import { JournalFollower, tableReplaced } from "./journal-follower.js";
-import type { Bookmark, Definition, Manifest, TableEntry } from "./manifest.js";
+import type { Bookmark, Definition, FileEntry, Manifest, TableEntry } from "./manifest.js";
 import { type BackupRecord, type FileNumbers, RecordWriter } from "./record-file.js";
 import { readUpdates } from "./saved-updates.js";
 
@@ -136,5 +137,53 @@ export class TableBackups {
     const place = watchPlaceOf(cursor, this.options.hash);
     if (!place.ok) throw refusal("this version cannot read the cluster's cursors: use the same version as the cluster");
     return place.value.marks;
+  }
+}
+
+// Collects the latest change of each row during a backup, and writes them to a file whenever the buffer is full.
+
+const blockRows = 1000;
+/** The approximate size of a change's objects on the heap. */
+const changeOverheadBytes = 200;
+
+class ChangeBuffer {
+  private readonly latest = new Map<string, BackupRecord>();
+  private bytes = 0;
+  private written: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    private readonly writer: RecordWriter,
+    private readonly maxBytes: number,
+  ) {}
+
+  /** Takes the changes at once and in any order, and resolves when there is room for more. */
+  async add(changes: readonly BackupRecord[]): Promise<void> {
+    for (const change of changes) {
+      const id = keyId(change.key);
+      if (change.version >= (this.latest.get(id)?.version ?? 0)) this.latest.set(id, change);
+    }
+    this.bytes += packMessage(changes).length + changes.length * changeOverheadBytes;
+    if (this.bytes >= this.maxBytes) await this.flush();
+  }
+
+  /** Resolves with the files that hold exactly the changes added before this call. Fails if an earlier write failed. */
+  flush(): Promise<readonly FileEntry[]> {
+    const changes = [...this.latest.values()];
+    this.latest.clear();
+    this.bytes = 0;
+    const files = this.written.then(() => this.write(changes));
+    this.written = files;
+    return files;
+  }
+
+  /** Waits for the writes in progress, and discards the remaining changes. */
+  async close(): Promise<void> {
+    await this.written.catch(() => this.writer.finish()).catch(() => undefined);
+  }
+
+  private async write(changes: readonly BackupRecord[]): Promise<readonly FileEntry[]> {
+    for (let at = 0; at < changes.length; at += blockRows) await this.writer.write(changes.slice(at, at + blockRows));
+    await this.writer.finish();
+    return [...this.writer.files];
   }
 }

@@ -1,13 +1,13 @@
 // Change streams in JetStream.
 
 import { randomUUID } from "node:crypto";
+import { deflateRawSync, inflateRawSync } from "node:zlib";
+import type { MsgHdrs, StoredMsg } from "nats";
 import { createInbox, headers, type JetStreamManager, type MsgRequest, NatsError, nanos, type StreamInfo } from "nats";
 import { changeStreamOf, changeSubjects } from "../../src/api/protocol/change-subjects.js";
 import { checksumHeader, checksumOf } from "../runtime/checksum.js";
 import type { Connection } from "../runtime/connection.js";
 import { type ChangeStream, labels, type Metadata, type StoredMessage, type StreamMessage } from "./change-stream.js";
-import { copiesOf, isIntact, readIntact } from "./checksums.js";
-import { compressCursor, expandCursor } from "./stored-cursor.js";
 
 export interface ChangesAccount {
   readonly connection: Connection;
@@ -187,4 +187,67 @@ function pipeline(
       connection.nats.publish(subject, body, { headers: fields, reply });
     });
   }).finally(() => cleanUp());
+}
+
+// Finds published changes that were damaged on their way to JetStream. Readers can see such a message before the
+// publisher deletes it, so each one has a checksum. The publisher's replay then finds the change missing, and repeats it.
+
+/** A message that differs between reads was damaged only on its way back. */
+const readsToProveDamage = 3;
+
+/** The stream sends the publisher a copy of each stored message, just before its acknowledgement. */
+function copiesOf(table: string): { readonly src: string; readonly dest: string } {
+  return { src: changeSubjects(table), dest: `foreshard.stored.${table}.>` };
+}
+
+/** `id` is the message id, if it is known. Releases before 0.4 sent only headers that NATS defines. */
+function isIntact(body: Uint8Array, parseHeaders: () => MsgHdrs | undefined, id?: string): boolean {
+  try {
+    const fields = parseHeaders();
+    if (id !== undefined && fields?.get("Nats-Msg-Id") !== id) return false;
+    if (fields?.get(checksumHeader) === checksumOf(body)) return true;
+    return id === undefined && (fields?.keys() ?? []).every((name) => name.startsWith("Nats-"));
+  } catch {
+    return false;
+  }
+}
+
+/** Returns an intact message or none. Otherwise it rejects, after removing a message that is stored damaged. */
+async function readIntact(
+  read: () => Promise<StoredMsg | undefined>,
+  remove: (seq: number) => Promise<unknown>,
+  id?: string,
+): Promise<StoredMsg | undefined> {
+  let previous: StoredMsg | undefined;
+  for (let reads = 1; ; reads++) {
+    const message = await read();
+    if (message === undefined || isIntact(message.data, () => message.header, id)) return message;
+    if (previous !== undefined && (previous.seq !== message.seq || Buffer.compare(previous.data, message.data) !== 0))
+      throw new Error("replies from NATS are damaged; check the network");
+    previous = message;
+    if (reads < readsToProveDamage) continue;
+    await remove(message.seq);
+    throw new Error(`message ${message.seq} was damaged on its way to NATS; publishing its change again`);
+  }
+}
+
+// Fits a publication's cursor into the 128 KiB that NATS allows for a stream's metadata. Only the cursor of a table with
+// thousands of fragments needs to be compressed.
+
+const maxPlainLength = 120 * 1024;
+/** Not a character of base64url. */
+const compressedPrefix = "~";
+
+export function compressCursor(metadata: Metadata): Metadata {
+  const cursor = metadata[labels.cursor] ?? "";
+  if (cursor.length <= maxPlainLength) return metadata;
+  const compressed = deflateRawSync(Buffer.from(cursor, "base64url")).toString("base64url");
+  return { ...metadata, [labels.cursor]: compressedPrefix + compressed };
+}
+
+export function expandCursor(metadata: Metadata): Metadata {
+  const stored = metadata[labels.cursor] ?? "";
+  if (!stored.startsWith(compressedPrefix)) return metadata;
+  const cursor = inflateRawSync(Buffer.from(stored.slice(compressedPrefix.length), "base64url"));
+  return { ...metadata, [labels.cursor]: cursor.toString("base64url") };
 }

@@ -1,10 +1,12 @@
 // Computes the page's overview from the monitor's data: health, node utilisation, planned actions, latency and errors,
 // and the load timeline.
 
+import type { QuotaLine } from "../../src/api/protocol/admin.js";
 import type { HorizonName } from "../../src/prediction/forecast/horizons.js";
 import { highIndex, lowIndex, medianIndex, quantileCount } from "../../src/prediction/forecast/quantiles.js";
 import type { PlanInfo } from "../client/index.js";
 import type { ClusterMonitor } from "../monitoring/collector/monitor.js";
+import type { Band } from "../monitoring/collector/node-forecasts.js";
 import { type Check, checksOf, type Findings } from "../monitoring/health/checks.js";
 import type { Measurements } from "../monitoring/health/measurements.js";
 import { natsStatusChecks } from "../monitoring/health/nats-checks.js";
@@ -18,8 +20,6 @@ import { packageVersion } from "../platform/version.js";
 import { busiestOf } from "./busiest.js";
 import { nodeOutlook } from "./outlook.js";
 import { plansOf } from "./plans.js";
-import { quotaLines } from "./quota-lines.js";
-import { joinedForecast, plannedLine } from "./timeline.js";
 import type {
   Clients,
   Day,
@@ -363,4 +363,65 @@ function marksOf(monitor: ClusterMonitor, plan: PlanInfo | undefined, nowMs: num
 
 function round(value: number): number {
   return value >= 100 ? Math.round(value) : Math.round(value * 10) / 10;
+}
+
+// Formats the quota usage of client groups for the page.
+
+const units = { perSecond: "operations/s", rows: "rows", bytes: "bytes" } as const;
+const maxLines = 10;
+
+/** Returns one line for each of the most heavily used quotas. */
+function quotaLines(quotas: readonly QuotaLine[]): readonly string[] {
+  const left = quotas.length - maxLines;
+  const rest = left > 0 ? [`${left} more: foreshard quota list`] : [];
+  const lines = [...quotas]
+    .sort((a, b) => fullness(b) - fullness(a))
+    .slice(0, maxLines)
+    .map((quota) => {
+      const uses = (["perSecond", "rows", "bytes"] as const).flatMap((field) => {
+        const { limit, used, fullMs } = quota[field];
+        if (limit === null) return [];
+        const share = `${used} of ${limit} ${units[field]} (${Math.round((used / limit) * 100)} %)`;
+        return used >= limit || fullMs === null
+          ? [share]
+          : [`${share}, full ${new Date(fullMs).toISOString().slice(0, 16)}`];
+      });
+      return `${quota.group}: ${uses.length === 0 ? `${quota.rows.used} rows, no limit` : uses.join("; ")}`;
+    });
+  return [...lines, ...rest];
+}
+
+function fullness({ perSecond, rows, bytes }: QuotaLine): number {
+  return Math.max(...[perSecond, rows, bytes].map(({ limit, used }) => (limit === null ? 0 : used / limit)));
+}
+
+// Joins the forecast's two horizons and the planner's load into the future part of the hour timeline.
+
+type Steps = Pick<Band, "atMs" | "stepMs" | "low" | "middle" | "high">;
+
+/** The short steps, which `foreshard forecast` shows, and then the long ones, which average away short peaks. */
+export function joinedForecast(short: Steps | undefined, long: Steps | undefined): ForecastBand | null {
+  if (short === undefined || long === undefined) return short ?? long ?? null;
+  const { atMs, stepMs } = short;
+  const length = Math.floor((long.atMs + long.stepMs * long.middle.length - atMs) / stepMs);
+  const column = (name: "low" | "middle" | "high"): number[] =>
+    Array.from({ length: Math.max(length, short.middle.length) }, (_, step) => {
+      const longStep = Math.floor((atMs + step * stepMs - long.atMs) / long.stepMs);
+      return short[name][step] ?? long[name][Math.max(0, longStep)] ?? 0;
+    });
+  return { atMs, stepMs, low: column("low"), middle: column("middle"), high: column("high") };
+}
+
+/** The load that the leaders plan with, summed over the control partitions, in the steps of the first. */
+export function plannedLine(plans: readonly PlanInfo[]): NonNullable<Day["planned"]> {
+  const known = plans.filter(({ loads }) => loads !== undefined);
+  const { atMs = 0, stepEndsMs = [] } = known[0] ?? {};
+  return stepEndsMs.map((endMs, step) => {
+    const [fromMs, toMs] = [Math.round(atMs + (stepEndsMs[step - 1] ?? 0)), Math.round(atMs + endMs)];
+    return { fromMs, toMs, load: known.reduce((sum, plan) => sum + loadAt(plan, (fromMs + toMs) / 2), 0) };
+  });
+}
+
+function loadAt({ atMs: plannedMs = 0, stepEndsMs = [], loads }: PlanInfo, atMs: number): number {
+  return loads?.mean.at(stepEndsMs.findIndex((endMs) => plannedMs + endMs > atMs)) ?? 0;
 }

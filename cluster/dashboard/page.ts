@@ -2,25 +2,40 @@
 // - The server starts before the hosts and stops after them, so probes can distinguish starting, serving and stopping.
 // - The cluster does not depend on the page; a failure of the page is only reported.
 
-import { ok, type Result } from "../../src/base/kernel/fault.js";
+import { randomBytes } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import * as z from "zod";
+import { faultIn } from "../../actors/router/faults.js";
+import {
+  bodyText,
+  type OperationName,
+  operationNames,
+  operationOf,
+  operations,
+} from "../../src/api/protocol/operations.js";
+import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { fieldsOf } from "../../src/base/kernel/fields.js";
+import { valueOfJson } from "../../src/base/kernel/json-text.js";
 import { type ClusterMonitor, type MonitorPorts, openClusterMonitor } from "../monitoring/collector/monitor.js";
 import { currentTarget } from "../monitoring/collector/node-target.js";
 import { createMetrics } from "../monitoring/metrics/metrics.js";
+import { writePrivate } from "../nats-server/credentials.js";
 import { loadHash } from "../platform/hash.js";
 import { packageVersion } from "../platform/version.js";
+import { askCluster } from "../runtime/ask-cluster.js";
 import { openConnection } from "../runtime/connection.js";
 import { type Inbox, openInbox } from "../runtime/inbox.js";
-import { actionUsage, carryOut, decodeAction } from "./actions.js";
 import { defaultPage, isLoopback, type PageAddress, pageAddressOf, urlOf } from "./address.js";
 import { createBroadcaster } from "./broadcaster.js";
 import { createDetailTables } from "./detail-tables.js";
 import { eventsRoute } from "./events.js";
 import { fileRoutes } from "./files.js";
 import { createGuard, type Guard } from "./guard.js";
+import type { Answer } from "./server.js";
 import { bodyOf, json, openServer, type PageServer, plain, type Route } from "./server.js";
-import { tokenIn, viewerToken } from "./tokens.js";
 import { detailOf } from "./topic-data.js";
-import type { Status } from "./topics.js";
+import type { Order, Status } from "./topics.js";
 import { createViewers } from "./viewers.js";
 
 export interface DashboardOptions extends MonitorPorts {
@@ -231,4 +246,66 @@ async function order(request: Parameters<typeof bodyOf>[0], guard: Guard, inbox:
   if (given === undefined) return plain(400, actionUsage);
   monitor.eventLog.note("notice", `dashboard action: ${JSON.stringify(given)}`);
   return carryOut(inbox, given);
+}
+
+// Decodes the page's administrative actions (moves, drains and their cancellation) and sends them as ordinary client
+// requests.
+
+const deadlineMs = 10_000;
+const offered = operationNames.filter((op) => operationOf(op).onPage === true);
+
+type KnownOrder = Order & { readonly order: OperationName };
+
+function decodeAction(body: unknown): KnownOrder | undefined {
+  const { order, ...fields } = fieldsOf(body);
+  const op = offered.find((name) => name === order);
+  if (op === undefined || !z.strictObject(operations[op].body.shape).safeParse(fields).success) return undefined;
+  return { order: op, ...fields };
+}
+
+const actionUsage = `invalid action; send {"order"} with ${offered.map((op) => `"${op}" and ${bodyText(operations[op])}`).join(", or ")}`;
+
+async function carryOut(inbox: Inbox, { order, ...fields }: KnownOrder): Promise<Answer> {
+  const why = order === "move" ? { why: "requested on the dashboard" } : {};
+  const answer = await askCluster(inbox, order, { ...fields, ...why, deadlineMs }, deadlineMs + 1_000);
+  if (answer === undefined) return plain(503, "no router replied; check the Events tab before retrying");
+  const fault = faultIn(answer);
+  return fault === undefined ? json(answer) : plain(409, `${fault.code}: ${fault.message}`);
+}
+
+// Generates and persists the viewer token (required beyond loopback) and the operator token (required for actions).
+
+const tokenFiles = { viewers: "viewers.json", operator: "operator.json" } as const;
+
+const content = z.object({ token: z.string().min(16) });
+
+/** A token that is `given` applies on every address, so that several machines can share it. */
+export async function viewerToken(
+  dataDir: string,
+  isLoopback: boolean,
+  given: string | undefined,
+): Promise<Result<string | undefined>> {
+  if (given === undefined) return isLoopback ? ok(undefined) : tokenIn(dataDir, "viewers");
+  const token = given.trim();
+  return /^[\w.~-]{16,256}$/.test(token)
+    ? ok(token)
+    : fail("CONFIG", "FORESHARD_PAGE_TOKEN must be 16 to 256 letters, digits or _.~-; try: openssl rand -hex 24");
+}
+
+async function tokenIn(dataDir: string, whose: keyof typeof tokenFiles): Promise<Result<string>> {
+  const path = join(dataDir, tokenFiles[whose]);
+  try {
+    const text = await readFile(path, "utf8").catch(() => undefined);
+    if (text !== undefined) {
+      const held = content.safeParse(valueOfJson(text));
+      return held.success
+        ? ok(held.data.token)
+        : fail("DATA_DIR", `${path} is damaged: remove it to generate a new token`);
+    }
+    const token = randomBytes(24).toString("base64url");
+    await writePrivate(path, `${JSON.stringify({ token })}\n`);
+    return ok(token);
+  } catch (error) {
+    return fail("DATA_DIR", `${path} cannot be written: ${error instanceof Error ? error.message : String(error)}`);
+  }
 }

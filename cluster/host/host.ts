@@ -20,13 +20,15 @@ import { type OpenGauges, openGauges } from "../runtime/gauges.js";
 import type { RequestCounts } from "../runtime/requests.js";
 import { openResourceGauge } from "../runtime/resource-gauge.js";
 import type { StreamsOptions } from "../runtime/streams.js";
+import { type Arrivals, executeArrivals, routeArrivals } from "../runtime/tracing/arrivals.js";
+import { openExporter } from "../runtime/tracing/exporter.js";
+import { registeredProvider, tracingOf } from "../runtime/tracing/tracing.js";
 import { readerMetadata } from "../runtime/versions.js";
 import { createWorld, type HostWorld } from "../runtime/world.js";
 import type { NodeStore, StoreStats } from "../store/store.js";
 import { type OpenLog, openLog } from "./log.js";
 import { type Compose, type Composition, type RolePorts, roles, type Service } from "./roles.js";
 import type { HostSpec } from "./spec.js";
-import { type HostTraces, openHostTraces } from "./traces.js";
 
 export interface HostStats {
   readonly id: string;
@@ -320,3 +322,28 @@ function statsOf(spec: HostSpec, { connection, clients, store, gauges }: Open, w
     ...(store === undefined ? {} : { store: store.figures() }),
   };
 }
+
+// Sets up tracing for a host: whether it is enabled, where spans go, and which requests become spans.
+
+interface HostTraces {
+  /** Undefined if tracing is disabled. */
+  readonly arrivals: Arrivals | undefined;
+  close(): Promise<void>;
+}
+
+/** Exports to the configured URL, or else to a provider registered in this thread (`node --import` reaches all). */
+async function openHostTraces(spec: HostSpec, log: Log): Promise<Result<HostTraces>> {
+  const { role, id, version, traces: url } = spec;
+  const arrivalsOf = role === "router" ? routeArrivals : role === "node" ? executeArrivals : undefined;
+  if (arrivalsOf === undefined) return ok(noTraces);
+  const exporter = url === undefined ? undefined : await openExporter({ url, id, version, log });
+  if (exporter !== undefined && !exporter.ok) return exporter;
+  const provider = exporter?.value.provider ?? registeredProvider();
+  if (provider === undefined) return ok(noTraces);
+  return ok({
+    arrivals: arrivalsOf(tracingOf(provider), id),
+    close: async () => exporter?.value.close(),
+  });
+}
+
+const noTraces: HostTraces = { arrivals: undefined, close: async () => undefined };

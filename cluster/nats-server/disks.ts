@@ -1,10 +1,9 @@
 // Finds the disk of each server's store and sets its size limit. A server survives its limit, but not a full disk.
 
-import { mkdir, stat } from "node:fs/promises";
+import { mkdir, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { spaceAt } from "../platform/file-system-space.js";
-import { folderBytes } from "./folder.js";
 
 const MiB = 1024 * 1024;
 const minFreeBytes = 256 * MiB;
@@ -49,4 +48,20 @@ function noRoom(dataDir: string, folder: string, freeBytes: number): Result<neve
     `the disk of ${folder} has ${Math.floor(freeBytes / MiB)} MiB free; at least ${minFreeBytes / MiB} MiB are needed: free some space, or choose a folder other than ${dataDir} with --data-dir`,
     { freeBytes },
   );
+}
+
+// Measures the size of a folder.
+
+/** Total size of all files, recursively. Files deleted during the scan count as 0. */
+async function folderBytes(folder: string): Promise<number> {
+  const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => []);
+  let bytes = 0;
+  for (const entry of entries) {
+    if (!entry.isFile()) continue;
+    bytes += await stat(join(entry.parentPath, entry.name)).then(
+      ({ size }) => size,
+      () => 0,
+    );
+  }
+  return bytes;
 }

@@ -6,7 +6,6 @@ import { performance } from "node:perf_hooks";
 import { isMainThread } from "node:worker_threads";
 import type { CpuPool, CpuUse } from "../../src/prediction/load/resources.js";
 import { type ReadText, textOrEmpty } from "./control-groups.js";
-import { allowedCpusOf, includesCpu } from "./cpu-list.js";
 import { type CpuQuota, cpuLimitReader, cpuQuotaReader } from "./cpu-quota.js";
 import type { ThreadAccount } from "./thread-accounts.js";
 
@@ -115,4 +114,18 @@ function portableTimes(): MachineTimes {
     sum.total += times.idle + times.nice + times.user + times.sys + times.irq;
   }
   return sum;
+}
+
+// Parses Linux CPU lists, such as `0-3,8`.
+
+/** The list in the text of `/proc/PID/status`. */
+function allowedCpusOf(status: string): string | undefined {
+  return /^Cpus_allowed_list:\s*(\S+)/m.exec(status)?.[1];
+}
+
+function includesCpu(list: string, cpu: number): boolean {
+  return list.split(",").some((range) => {
+    const [first = 0, last = first] = range.split("-").map(Number);
+    return cpu >= first && cpu <= last;
+  });
 }

@@ -6,19 +6,30 @@
 
 import { randomBytes } from "node:crypto";
 import { mkdir } from "node:fs/promises";
+import { setTimeout as pause } from "node:timers/promises";
+import { faultIn } from "../../actors/router/faults.js";
+import type { HostDied } from "../../src/api/protocol/control.js";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
+import { pack } from "../../src/base/kernel/msgpack.js";
+import { subjects } from "../../src/base/names/subjects.js";
+import { type CalendarDays, daysOf } from "../../src/prediction/calendar/days.js";
 import { createPublications } from "../changes/publications.js";
 import { openPage } from "../dashboard/page.js";
 import { openLogins } from "../logins/logins.js";
 import type { EngineAccess } from "../nats-server/access.js";
+import { type BalancingPorts, NatsBalancing } from "../nats-server/balancing.js";
+import { transferMetadataLeader } from "../nats-server/leadership.js";
 import { createBoundary } from "../platform/boundary.js";
+import { clusterRange, readCalendarFile } from "../platform/calendar-file.js";
 import { programFile } from "../platform/entry-file.js";
 import type { Log } from "../platform/log.js";
 import { nodeVersionError, packageVersion } from "../platform/version.js";
+import { askCluster } from "../runtime/ask-cluster.js";
+import { checksumLine } from "../runtime/checksum.js";
 import { type Connection, openConnection } from "../runtime/connection.js";
+import type { Inbox } from "../runtime/inbox.js";
 import { openInbox } from "../runtime/inbox.js";
 import { checkExporter } from "../runtime/tracing/exporter.js";
-import { announceDeath } from "./announcer.js";
 import { supervisorHandlers } from "./api/handlers.js";
 import { openMachines } from "./api/machines.js";
 import { openSupervisorService } from "./api/service.js";
@@ -27,7 +38,6 @@ import { connectionFiles } from "./connection-files.js";
 import { type EarlyHosts, earlyHosts } from "./early-hosts.js";
 import { Growth } from "./growth/growth.js";
 import { awaitStreams } from "./growth/joining.js";
-import { natsBalancingOf } from "./nats-balancing.js";
 import type { StartOptions } from "./options.js";
 import { type HostRecord, hostRecord, markPastHostsDead } from "./past-hosts.js";
 import { firstHosts, folderOf, plansOf } from "./plans.js";
@@ -40,7 +50,6 @@ import type { RunningCluster } from "./running.js";
 import { heldNodes, openScaling } from "./scaling.js";
 import { type ClusterWatcher, openServers } from "./servers.js";
 import { openSite, type Site } from "./site.js";
-import { readStartCalendar, storeCalendar } from "./start-calendar.js";
 import { supervisorTuning } from "./tuning.js";
 import { checkEarlierReleases, openVersionGuard } from "./version-guard.js";
 
@@ -382,4 +391,68 @@ function clusterOf(
     restart: (id) => supervisor.restart(id),
     restartServer: (index) => access.restartServer(index),
   };
+}
+
+// Notifies the leaders that a host's process or thread has exited, so that they need not wait for its lease to expire.
+// The message is repeated in case an election is in progress; leaders ignore duplicates.
+
+const afterMs = [0, 100, 250, 500, 1_000, 1_500, 3_000] as const;
+
+function announceDeath(connection: Connection, node: string, incarnation: string): void {
+  const news: HostDied = { kind: "hostDied", node, incarnation };
+  for (const pauseMs of afterMs) setTimeout(() => say(connection, news), pauseMs).unref();
+}
+
+function say(connection: Connection, news: HostDied): void {
+  // A message published while disconnected would be silently dropped or arrive too late.
+  if (!connection.isUp()) return;
+  const body = pack(news);
+  connection.publish(subjects.hostDied, body, "", checksumLine(body));
+}
+
+// Configures the balancing of the NATS servers from the start options.
+
+interface Ports extends Pick<BalancingPorts, "connection" | "log" | "notice"> {
+  readonly options: StartOptions;
+  readonly access: EngineAccess;
+  readonly supervisor: Supervisor;
+}
+
+function natsBalancingOf({ options, access, supervisor, ...ports }: Ports): NatsBalancing {
+  const { keeper } = access.inner;
+  const hasSystemUser = options.machine !== undefined && keeper.pass !== undefined;
+  return new NatsBalancing({
+    ...ports,
+    transferMetadataLeader: hasSystemUser ? () => transferMetadataLeader(keeper) : undefined,
+    addresses: access.source === "external" || options.machine !== undefined ? keeper.servers : undefined,
+    mode: options.natsBalancing,
+    sampleIntervalMs: options.sampleInterval,
+    isLocal: (host) => supervisor.hosts().some(({ id }) => id === host),
+  });
+}
+
+// Applies the start option `calendar`. The file is read before anything starts, and is stored once a leader runs.
+
+/** A cluster that was just upgraded needs a moment to raise its version. */
+const maxAttempts = 10;
+const pauseMs = 300;
+
+async function readStartCalendar(
+  { calendar, timeZone }: StartOptions,
+  notice: (text: string) => void,
+): Promise<Result<CalendarDays | undefined>> {
+  if (calendar === undefined) return ok(undefined);
+  const read = await readCalendarFile(calendar, timeZone, clusterRange(Date.now()), notice);
+  return read.ok ? ok(daysOf(read.value)) : read;
+}
+
+async function storeCalendar(inbox: Inbox, days: CalendarDays, notice: (text: string) => void): Promise<void> {
+  let why = "no leader answered";
+  for (let tries = 0; tries < maxAttempts; tries++) {
+    const answer = await askCluster(inbox, "setCalendar", days);
+    if (answer !== undefined && faultIn(answer) === undefined) return;
+    why = faultIn(answer)?.message ?? why;
+    await pause(pauseMs);
+  }
+  notice(`the calendar was not set (${why}); set it with: foreshard calendar set FILE`);
 }

@@ -1,8 +1,8 @@
 // Implements `foreshard move|moves|replicas|drain`.
 
 import { type Command, Option } from "commander";
-import type { Client, MoveInfo, MoveStrategy } from "../../cluster/client/index.js";
-import { drainEffect, drainWarning } from "./drain.js";
+import type { Client, FragmentInfo, MoveInfo, MoveStrategy, NodeInfo } from "../../cluster/client/index.js";
+import { acceptsReplicas } from "../../cluster/monitoring/health/checks.js";
 import { exitCodes, UsageError } from "./failure.js";
 import {
   durationArgument,
@@ -162,4 +162,38 @@ async function drain(node: string, { watch = false, ...options }: WatchOptions):
 async function replicaCount(client: Client, node: string): Promise<number> {
   const { nodes } = await client.cluster.nodes();
   return nodes.find(({ id }) => id === node)?.replicas ?? 0;
+}
+
+// Predicts whether the remaining nodes can take a drained node's replicas. Mirrors `src/control/placement/repair.ts`: a replica
+// with no destination is dropped, unless fewer than two would remain.
+
+const minCopies = 2;
+
+interface DrainEffect {
+  /** Nodes eligible for replicas after the drain. */
+  readonly places: number;
+  /** Fragments that will be under-replicated, including those affected by other drains. */
+  readonly fewer: number;
+  /** Fragments whose replica must stay on the node because no other node can take it. */
+  readonly stuck: number;
+}
+
+export function drainEffect(node: string, nodes: readonly NodeInfo[], fragments: readonly FragmentInfo[]): DrainEffect {
+  const places = nodes.filter((other) => other.id !== node && acceptsReplicas(other)).length;
+  let [fewer, stuck] = [0, 0];
+  for (const { replicas, wanted = replicas.length } of fragments) {
+    if (places < Math.min(wanted, minCopies)) stuck += replicas.some((replica) => replica.node === node) ? 1 : 0;
+    else if (places < wanted) fewer++;
+  }
+  return { places, fewer, stuck };
+}
+
+/** Returns an empty string if every replica can be placed. */
+export function drainWarning(node: string, { places, fewer, stuck }: DrainEffect): string {
+  const left = `${places} other ${places === 1 ? "node" : "nodes"} can hold replicas`;
+  const remedy = "start another node, or cancel a drain with: foreshard undrain NODE";
+  if (stuck > 0)
+    return `this drain cannot finish: ${left}, so ${node} keeps its replicas of ${stuck} fragments; ${remedy}`;
+  if (fewer > 0) return `${left}: ${fewer} fragments will have ${places} replicas, fewer than configured; ${remedy}`;
+  return "";
 }

@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { connect } from "../../cluster/client/index.js";
-import { viewerToken } from "../../cluster/dashboard/tokens.js";
+import { viewerToken } from "../../cluster/dashboard/page.js";
 import { until } from "../../cluster/nats-server/until.js";
 import { hangMs } from "../hang.js";
 import { must } from "../results.js";

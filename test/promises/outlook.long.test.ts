@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { announcedEvent } from "../../actors/leader/planner/announced.js";
 import { plannedLoads } from "../../actors/leader/planner/planned-loads.js";
-import { rowsOf } from "../../cluster/dashboard/heat/rows.js";
+import { rowsOf } from "../../cluster/dashboard/heat/heat-map.js";
 import { checksOf, type Findings } from "../../cluster/monitoring/health/checks.js";
 import type { AnnouncedEvent } from "../../src/api/protocol/plan-report.js";
 import { defaultPolicy, fixedNodes } from "../../src/base/config/policy.js";

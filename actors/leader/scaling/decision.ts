@@ -6,6 +6,7 @@
 
 import type { ScalingPolicy } from "../../../src/base/config/policy.js";
 import type { Context } from "../../../src/base/kernel/context.js";
+import type { NodeId } from "../../../src/base/names/subjects.js";
 import { clusterHealth } from "../../../src/control/health/cluster.js";
 import type { HealthVerdict } from "../../../src/control/health/report.js";
 import { isTroubled } from "../../../src/control/health/verdict.js";
@@ -13,10 +14,12 @@ import type { ClusterView } from "../../../src/control/ledger/view.js";
 import { wantedReplicas } from "../../../src/control/placement/repair.js";
 import { capacityUncertainty } from "../../../src/control/plan/capacities.js";
 import { horizonSteps } from "../../../src/prediction/forecast/horizons.js";
+import type { NodeCapacity } from "../../../src/prediction/load/capacity-report.js";
 import { isShedding } from "../../../src/prediction/load/capacity-report.js";
 import { nodesFor, withinBounds } from "../../../src/prediction/scaling/conditions.js";
 import { activeNodes } from "../../../src/prediction/scaling/nodes.js";
 import type { ScalingOrder } from "../../../src/prediction/scaling/order.js";
+import { safeNodes } from "../../../src/prediction/scaling/safety.js";
 import { evaluationsPerSlot, reactiveTarget, startsPerSlot } from "../../../src/prediction/scaling/settings.js";
 import { defaultTargetOptions, targetNodes } from "../../../src/prediction/scaling/target.js";
 import { capacityReports } from "../capacity.js";
@@ -24,9 +27,7 @@ import type { LeaderState } from "../state.js";
 import { storageFloor } from "../storage.js";
 import { isSaturated, newNodeCapacity, recordLoad, totalLoad, unitOf, withoutExcess } from "./load.js";
 import type { ScalingAnswer, ScalingMemory } from "./memory.js";
-import { nodesUnderSaturation } from "./saturation.js";
 import { byController, type Facts, firstFillMs, type Inputs } from "./sizing.js";
-import { warmingNodes, whenWarm } from "./warm-up.js";
 
 export function createScalingMemory(): ScalingMemory {
   return {
@@ -219,4 +220,70 @@ function startMsOf(state: LeaderState, scaling: ScalingPolicy, { startMs }: Scal
 
 export function lateMs(state: LeaderState, scaling: ScalingPolicy, order: ScalingOrder): number {
   return Math.max(60_000, lateStarts * startMsOf(state, scaling, order));
+}
+
+// Applies the safety rule to a cluster whose health assessment shows saturation. It needs no forecast and no history.
+// - Nodes are never removed, and are added only if the assessment says that they would help.
+// - Saturation proves that capacity is short, whatever the estimate says. But the nodes added last get time to take
+//   over load before that justifies another one, and if the demand seems to fit, the saturation must have lasted.
+
+interface SaturationFacts {
+  readonly verdict: HealthVerdict;
+  /** The target node count, and the number of nodes that have joined. */
+  readonly present: number;
+  readonly joined: number;
+  /** Nodes that the current demand needs according to the capacity estimate. */
+  readonly needed: number;
+  /** The time since the last scale-out was complete, and how long the samples take to show its effect. */
+  readonly sinceGrowthMs: number;
+  readonly reportMs: number;
+  /** How long the cluster has been saturated without a break. */
+  readonly saturatedMs: number;
+  /** Whether each node has a machine of its own, so that a new one presumably will too. */
+  readonly hasOwnMachines: boolean;
+}
+
+/** A shorter saturation may be due to a garbage collection or a handover. One default sample interval. */
+const lastingMs = 10_000;
+/** The backlog that clients have built up during a scale-out keeps the nodes saturated for some seconds after it. */
+const backlogMs = 10_000;
+
+/** Returns the target node count, which may exceed the policy's maximum. */
+function nodesUnderSaturation(facts: SaturationFacts): { readonly nodes: number; readonly why: string } {
+  const { verdict, present, joined, needed, sinceGrowthMs, reportMs, saturatedMs, hasOwnMachines } = facts;
+  // A full disk is no shortage of capacity.
+  const isShort = verdict.bottleneck === "machine" || needed > present;
+  const helps = verdict.addNodes === "yes" || (verdict.addNodes === "elsewhere" && isShort && hasOwnMachines);
+  if (!helps) return { nodes: present, why: `${verdict.summary}. ${verdict.remedy}` };
+  if (sinceGrowthMs <= Math.max(reportMs, backlogMs))
+    return { nodes: present, why: `${verdict.summary}; waiting for the new nodes to take over load` };
+  if (needed <= present && saturatedMs < lastingMs)
+    return { nodes: present, why: `${verdict.summary}; waiting to see whether that lasts` };
+  return { nodes: Math.max(present + 1, safeNodes(needed, joined)), why: verdict.summary };
+}
+
+// Finds nodes that are still compiling their code. Under a small CPU quota that takes a minute or more, during which a
+// node has a fraction of its capacity. Scaling must not take that for the capacity of every node.
+
+/** The CPU time after which a loaded node has compiled most of its code. */
+const warmUpCpuMs = 10_000;
+
+/** Returns none if all nodes are new to this leader, because it then has nothing to compare them with. */
+function warmingNodes({ sessions }: LeaderState, nodes: readonly NodeId[], nowMs: number): ReadonlySet<NodeId> {
+  const warming = nodes.filter((id) => {
+    const session = sessions.get(id);
+    const cores = session?.power?.pressure?.cpuAvailable;
+    return session !== undefined && cores !== undefined && (nowMs - session.sinceMs) * cores < warmUpCpuMs;
+  });
+  return new Set(warming.length < nodes.length ? warming : []);
+}
+
+/** The capacity that a warming node is expected to reach: its own cores at the mean speed of the `warm` nodes. */
+export function whenWarm(report: NodeCapacity, warm: readonly NodeCapacity[]): NodeCapacity {
+  if (report.isDiskBound === true) return report;
+  const speeds = warm.flatMap(({ workPerCore }) => workPerCore ?? []);
+  const { capacityWork, workPerCore } = report;
+  if (capacityWork === undefined || workPerCore === undefined || speeds.length === 0) return report;
+  const meanSpeed = speeds.reduce((sum, speed) => sum + speed, 0) / speeds.length;
+  return { ...report, capacityWork: (capacityWork * meanSpeed) / workPerCore };
 }

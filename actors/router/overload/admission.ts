@@ -6,15 +6,22 @@
 //   (`detector.ts`), flows with a backlog keep a short queue, and their excess is rejected on arrival.
 // - A query is shed as a whole and before it has any effect.
 
+import { credentialOf } from "../../../src/api/tenant/credential.js";
 import { limits } from "../../../src/base/config/limits.js";
 import { type Flow, isWithinShare } from "../../../src/base/flow/fair-queue.js";
 import { SendWindow } from "../../../src/base/flow/send-window.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import { type Effect, type Effects, none, type Request } from "../../../src/base/kernel/effect.js";
 import type { Fault } from "../../../src/base/kernel/fault.js";
+import { isFields } from "../../../src/base/kernel/fields.js";
+import type { ClusterView } from "../../../src/control/ledger/view.js";
+import { decodeKeyValue } from "../../../src/data/table/key.js";
+import type { TableDef } from "../../../src/data/table/table.js";
+import { tenantOfKey } from "../../../src/data/table/tenant.js";
 import { groupOf } from "../../../src/prediction/load/group.js";
-import { noTenant, type TenantGroup } from "../../../src/prediction/load/tenant-group.js";
+import { noTenant, type TenantGroup, tenantGroup } from "../../../src/prediction/load/tenant-group.js";
 import type { RouterConfig } from "../config.js";
+import type { QuerySubject } from "../query-subject.js";
 import { clusterTable, parseSubject, timeoutOf } from "../query-subject.js";
 import type { Arrival, RequestTracker } from "../request-tracker.js";
 import { retryAfterMsOf } from "../retry-decision.js";
@@ -23,7 +30,6 @@ import type { NodeWindows } from "./node-windows.js";
 import { isRateLimit, type Rejection, rejectionFor, rejections, type ShedCause } from "./rejections.js";
 import type { ShedReports } from "./shed-reports.js";
 import { type Target, type TargetSources, targetsOf } from "./targets.js";
-import { TenantTables } from "./tenants.js";
 import { type AdmissionPolicy, detectorTuning, admissionTuning as tuning } from "./tuning.js";
 
 export const admissionTimer = "router/admit";
@@ -369,4 +375,52 @@ function hasWaitedTooLong({ startByMs, arrivedMs, timeoutMs, detector }: Query, 
     nowMs >= startByMs ||
     (nowMs - arrivedMs > timeoutMs * detectorTuning.waitShare && detector.isOverloaded(nowMs, timeoutMs))
   );
+}
+
+// Finds the tenant of a request before it is decoded.
+// The result only decides the order of service here. Nodes derive the tenant of each operation themselves.
+
+const maxCachedUsers = 1024;
+
+class TenantTables {
+  private readonly tables = new Map<string, TableDef>();
+  private readonly users = new Map<string, TenantGroup>();
+
+  update(views: readonly ClusterView[]): void {
+    this.tables.clear();
+    for (const { tables } of views)
+      for (const table of tables.values()) if (table.tenantKey !== undefined) this.tables.set(table.name, table);
+  }
+
+  /** Whether a query with this subject may belong to a tenant. */
+  covers({ table }: QuerySubject): boolean {
+    return this.tables.size > 0 && (table === clusterTable || this.tables.has(table));
+  }
+
+  /** The tenant that a user is confined to by a tenant credential, or `noTenant`. */
+  tenantOfUser(user: string): TenantGroup {
+    let tenant = this.users.get(user);
+    if (tenant === undefined) {
+      if (this.users.size >= maxCachedUsers) this.users.clear();
+      tenant = tenantGroup(credentialOf(user)?.tenant);
+      this.users.set(user, tenant);
+    }
+    return tenant;
+  }
+
+  /** A query with several keys is attributed to the tenant of the first. */
+  tenantOf(subject: QuerySubject, body: unknown): TenantGroup {
+    if (!this.covers(subject) || !isFields(body)) return noTenant;
+    const step: unknown = Array.isArray(body.ops) ? body.ops[0] : body;
+    if (!isFields(step)) return noTenant;
+    const table = this.tables.get(typeof step.table === "string" ? step.table : subject.table);
+    if (table?.tenantKey === undefined) return noTenant;
+    const key: unknown = Array.isArray(step.keys) ? step.keys[0] : step.key;
+    // A prefix names a tenant only if it includes the separator or a whole element.
+    const prefix = table.tenantKey !== "partition" || Array.isArray(step.prefix) ? step.prefix : undefined;
+    const given: unknown = (Array.isArray(key) ? key[0] : key) ?? step.partition ?? prefix;
+    if (given === undefined) return noTenant;
+    const partition = decodeKeyValue(table.key.partition, given, "the partition key");
+    return partition.ok ? tenantGroup(tenantOfKey(table.tenantKey, partition.value)) : noTenant;
+  }
 }

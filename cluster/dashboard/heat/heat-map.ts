@@ -3,15 +3,14 @@
 // - The size of the result does not depend on the number of fragments.
 
 import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
-import type { TableDef } from "../../../src/data/table/table.js";
+import { boundText, keyOfPosition } from "../../../src/data/table/key.js";
+import type { Position, TableDef } from "../../../src/data/table/table.js";
+import { hashBytes, leadingText, tenantAt } from "../../../src/data/table/tenant.js";
+import { widthOf } from "../../../src/prediction/load/inherit.js";
 import type { PlanAction, PlanInfo, ReshapeInfo } from "../../client/index.js";
 import type { FragmentHistory } from "../../monitoring/collector/fragment-history.js";
 import { actionText } from "../../monitoring/messages/plan.js";
 import type { Heat, HeatMark, HeatRow } from "../topics.js";
-import { PlannedFuture } from "./future.js";
-import { rangeLabel } from "./labels.js";
-import { RangeHolders, reshapesOf } from "./lineage.js";
-import { type Candidate, rowsOf } from "./rows.js";
 
 export interface HeatSources {
   readonly nowMs: number;
@@ -161,4 +160,174 @@ function marksOf(ids: readonly number[], partition: Partition, { moves, nowMs }:
       };
     });
   return [...moved, ...reshaped, ...planned];
+}
+
+// Reads a fragment's future load from the leader's plan.
+
+class PlannedFuture {
+  private readonly listed: ReadonlyMap<number, readonly number[]>;
+  private readonly splits: ReadonlyMap<number, PlanAction>;
+
+  /** `currentRate` serves for the fragments that the plan reports only as a sum. */
+  constructor(
+    private readonly plan: PlanInfo | undefined,
+    private readonly currentRate: (fragment: number) => number,
+  ) {
+    this.listed = new Map(plan?.loads?.fragments.map(({ fragment, mean }) => [fragment, mean]));
+    const splits = plan?.policy.mode === "shadow" ? [] : plan?.actions?.filter(({ kind }) => kind === "split");
+    this.splits = new Map(splits?.map((split) => [split.fragment, split]));
+  }
+
+  /** The highest planned load of a fragment as a whole. */
+  peak(fragment: number): number {
+    return Math.max(0, ...(this.listed.get(fragment) ?? []));
+  }
+
+  split(fragment: number): PlanAction | undefined {
+    return this.splits.get(fragment);
+  }
+
+  /** The load of the busiest of `fragments`, or of one of its pieces after a planned split. Null beyond the plan. */
+  busiest(fragments: Iterable<number>, atMs: number): number | null {
+    const { loads, stepEndsMs = [], atMs: plannedMs = 0 } = this.plan ?? {};
+    const step = stepEndsMs.findIndex((endMs) => plannedMs + endMs > atMs);
+    if (loads === undefined || step < 0) return null;
+    const { now, mean, count } = loads.rest;
+    const restLoad = mean[step] ?? 0;
+    let most = 0;
+    for (const id of fragments) {
+      const share = now > 0 ? this.currentRate(id) / now : 1 / Math.max(1, count);
+      const load = this.listed.get(id)?.[step] ?? share * restLoad;
+      const split = this.splits.get(id);
+      most = Math.max(most, split !== undefined && split.startMs <= atMs ? load / (split.pieces ?? 2) : load);
+    }
+    return most;
+  }
+}
+
+// Names a key range for people: by its first key, or in a hash table by its share of the hash space.
+
+const maxLength = 80;
+const start = new Uint8Array(0);
+
+export function rangeLabel(table: TableDef, from: Position, to: Position | undefined): string {
+  if (from.length === 0 && to === undefined) return "all keys";
+  if (table.partitioning === "range" && from.length === 0 && to !== undefined)
+    return `before ${keyLabel(table, to)}`.slice(0, maxLength);
+  if (table.partitioning === "range" || from.length > hashBytes) return keyLabel(table, from).slice(0, maxLength);
+  const digits = Math.min(4, Math.max(0, Math.ceil(-Math.log10(100 * widthOf(from, to)))));
+  const percent = (bound: Position | undefined): number => Number((100 * widthOf(start, bound)).toFixed(digits));
+  return `${percent(from)}–${percent(to)} % of hashes`;
+}
+
+/** A bound may be a whole key, a partition key alone, or no key at all. */
+function keyLabel(table: TableDef, bound: Position): string {
+  for (const key of [table.key, { partition: "any" } as const]) {
+    const read = keyOfPosition({ ...table, key }, bound);
+    if (read.ok) return read.value.map((part) => partText(part)).join(" ");
+  }
+  const tenant = tenantAt(table, bound);
+  return tenant === undefined ? boundText(table, bound) : `${tenant} …`;
+}
+
+function partText(part: Parameters<typeof leadingText>[0]): string {
+  return Array.isArray(part) ? `[${part.map(partText).join(", ")}]` : (leadingText(part) ?? "(bytes)");
+}
+
+// Chooses the heat map's rows, which cover all fragments in key order.
+// - Beyond `maxSingleRows` fragments, neighbours share a row, and only those that stand out keep their own.
+
+interface Candidate {
+  readonly table: string;
+  /** The highest recorded or planned load. */
+  readonly peak: number;
+  readonly hasPlannedStep: boolean;
+}
+
+const maxSingleRows = 36;
+const maxTables = 6;
+const maxNotable = 12;
+const sharedRows = 10;
+/** A fragment stands out with this multiple of the mean peak. Noise in an even load then changes no row. */
+const notableFactor = 3;
+
+/** `fragments` are in order of table and key. The quietest of many tables share the last row. */
+export function rowsOf<F extends Candidate>(fragments: readonly F[]): F[][] {
+  if (fragments.length <= maxSingleRows) return fragments.map((fragment) => [fragment]);
+  const meanPeak = fragments.reduce((sum, { peak }) => sum + peak, 0) / fragments.length;
+  const notable = new Set(
+    fragments
+      .filter(({ peak, hasPlannedStep }) => hasPlannedStep || peak > notableFactor * meanPeak)
+      .sort((a, b) => b.peak - a.peak)
+      .slice(0, maxNotable),
+  );
+  const tables = busiestTables(fragments);
+  const shown = fragments.filter(({ table }) => tables.has(table));
+  const perRow = Math.ceil(shown.length / sharedRows);
+  const rows: F[][] = [];
+  for (const [at, fragment] of shown.entries()) {
+    const [before, row] = [shown[at - 1], rows.at(-1)];
+    const continues = before?.table === fragment.table && !notable.has(before) && !notable.has(fragment);
+    if (continues && row !== undefined && row.length < perRow) row.push(fragment);
+    else rows.push([fragment]);
+  }
+  const others = fragments.filter(({ table }) => !tables.has(table));
+  return others.length === 0 ? rows : [...rows, others];
+}
+
+function busiestTables(fragments: readonly Candidate[]): ReadonlySet<string> {
+  const peaks = new Map<string, number>();
+  for (const { table, peak } of fragments) peaks.set(table, Math.max(peak, peaks.get(table) ?? 0));
+  const ranked = [...peaks].sort(([, a], [, b]) => b - a);
+  return new Set(ranked.slice(0, maxTables).map(([table]) => table));
+}
+
+// Finds the fragments that held a key range at an earlier time, because loads are recorded by fragment.
+
+type Lineage = Pick<ClusterView, "fragments" | "taken">;
+
+/**
+ * The splits and merges of a control partition, newest first. The leader reports only the latest ones, so earlier ones
+ * are dated by the first or last request to the fragment. So are all of them while no leader replies.
+ */
+function reshapesOf(
+  view: Lineage,
+  listed: readonly ReshapeInfo[] | undefined,
+  history: FragmentHistory,
+): ReshapeInfo[] {
+  const reported = listed ?? [];
+  const known = new Set(reported.map(({ kind, other }) => `${kind} ${other}`));
+  const oldestMs = listed === undefined ? Number.POSITIVE_INFINITY : (listed[0]?.atMs ?? Number.NEGATIVE_INFINITY);
+  const dated = (kind: ReshapeInfo["kind"], fragment: number | undefined, other: number): ReshapeInfo[] => {
+    const atMs = history.activeMs(other)?.[kind === "split" ? 0 : 1];
+    if (fragment === undefined || atMs === undefined || atMs > oldestMs || known.has(`${kind} ${other}`)) return [];
+    return atMs > (history.activeMs(fragment)?.[0] ?? atMs) ? [{ kind, fragment, other, atMs }] : [];
+  };
+  const splits = [...view.fragments.values()].flatMap(({ id, base }) => dated("split", base?.parent, id));
+  const merges = view.taken.flatMap(({ left, right }) => dated("merge", left, right));
+  return [...[...splits, ...merges].sort((a, b) => a.atMs - b.atMs), ...reported].reverse();
+}
+
+/** Follows a range into the past. `reshapes` are newest first. */
+class RangeHolders {
+  private readonly ids: Set<number>;
+  private next = 0;
+
+  constructor(
+    present: readonly number[],
+    private readonly reshapes: readonly ReshapeInfo[],
+  ) {
+    this.ids = new Set(present);
+  }
+
+  /** The fragments that overlapped the range at a time, which must not be later than in the previous call. */
+  at(atMs: number): ReadonlySet<number> {
+    for (; ; this.next++) {
+      const reshape = this.reshapes[this.next];
+      if (reshape === undefined || reshape.atMs <= atMs) return this.ids;
+      const { kind, fragment, other } = reshape;
+      if (kind === "split" && this.ids.delete(other)) this.ids.add(fragment);
+      if (kind === "merge" && this.ids.has(fragment)) this.ids.add(other);
+    }
+  }
 }

@@ -16,8 +16,6 @@ import { type Connection, openConnection } from "../../runtime/connection.js";
 import { openInbox } from "../../runtime/inbox.js";
 import type { NatsAddress } from "../../runtime/nats-address.js";
 import { collectorTuning } from "../tuning.js";
-import { type CapacityHistory, createCapacityHistory } from "./capacity-history.js";
-import { createEventLog, type EventLog } from "./event-log.js";
 import { createFragmentHistory, type FragmentHistory } from "./fragment-history.js";
 import { type HostStatistics, hostStatistics, type RouterCount, routerCounts } from "./host-stats.js";
 import { type JetStreamPoller, pollJetStream } from "./jetstream-stats.js";
@@ -257,4 +255,68 @@ function moveText(event: Readonly<Record<string, unknown>>): string | undefined 
     default:
       return undefined;
   }
+}
+
+// A bounded log of recent events for operators, oldest first: crashes, restarts, moves, leader changes, incidents.
+
+interface Happening {
+  readonly atMs: number;
+  readonly kind: "notice" | "move" | "leader" | "incident";
+  readonly text: string;
+}
+
+interface EventLog {
+  note(kind: Happening["kind"], text: string, atMs?: number): void;
+  all(): readonly Happening[];
+}
+
+const maxEvents = 200;
+const maxTextLength = 300;
+
+function createEventLog(): EventLog {
+  let all: readonly Happening[] = [];
+  return {
+    note(kind, text, atMs = Date.now()) {
+      all = [...all, { atMs, kind, text: text.slice(0, maxTextLength) }].slice(-maxEvents);
+    },
+    all: () => all,
+  };
+}
+
+// Records the cluster's total capacity for a day, so that a new estimate does not redraw the past.
+
+interface CapacityHistory {
+  /** Calls `capacityQps` at most once per step. */
+  record(atMs: number, capacityQps: () => number): void;
+  /** The mean capacity in each of `length` steps; null where none was recorded. */
+  series(fromMs: number, stepMs: number, length: number): (number | null)[];
+}
+
+const resolutionMs = 5_000;
+const retentionMs = 24 * 3_600_000;
+
+export function createCapacityHistory(): CapacityHistory {
+  const points = new Map<number, number>();
+  return {
+    record(atMs, capacityQps) {
+      const startMs = Math.floor(atMs / resolutionMs) * resolutionMs;
+      if (points.has(startMs)) return;
+      const capacity = capacityQps();
+      if (capacity > 0) points.set(startMs, capacity);
+      for (const oldestMs of points.keys()) {
+        if (Math.abs(atMs - oldestMs) <= retentionMs) break;
+        points.delete(oldestMs);
+      }
+    },
+    series(fromMs, stepMs, length) {
+      const steps = Array.from({ length }, () => ({ sum: 0, count: 0 }));
+      for (const [atMs, capacity] of points) {
+        const step = steps[Math.floor((atMs - fromMs) / stepMs)];
+        if (step === undefined) continue;
+        step.sum += capacity;
+        step.count++;
+      }
+      return steps.map(({ sum, count }) => (count === 0 ? null : Math.round(sum / count)));
+    },
+  };
 }

@@ -5,16 +5,18 @@
 // - Codes are never reused.
 // - Unknown elements are rejected in requests, because a condition must not be skipped, and ignored in replies.
 
+import * as z from "zod";
 import { limits } from "../../base/config/limits.js";
 import type { Bytes } from "../../base/kernel/bytes.js";
 import { type Detail, type Fault, fail, fault, isFaultCode, ok, type Result } from "../../base/kernel/fault.js";
 import { maxReturnedDocumentBytes } from "../../data/fragment/message-sizes.js";
 import { readTimeGroup } from "../../data/legacy/processes.js";
+import { decodeChange, encodeChange } from "../../data/query/change.js";
 import { maxRememberedMerges } from "../../data/query/cursor.js";
 import { decodeAggregates } from "../../data/query/decode.js";
 import type { Change, ExecReply, ExecRequest, FragmentOps, Op, OpResult, ScanRow } from "../../data/query/exec.js";
 import { decodeExecOptions, encodeExecOptions } from "../../data/query/exec-options.js";
-import { encodeFilter } from "../../data/query/filter.js";
+import { decodeFilter, encodeFilter } from "../../data/query/filter.js";
 import { encodeGroupTerm, readGroupTerm } from "../../data/query/grouping.js";
 import { sortKeyBytes } from "../../data/query/order.js";
 import { parsePath, pathText } from "../../data/query/path.js";
@@ -27,7 +29,7 @@ import {
   encodeReceipts,
   isRangePhase,
 } from "../../data/query/phase.js";
-import type { Aggregate, FieldPath, Filter, ReadLevel, WriteAct, WriteStep } from "../../data/query/query.js";
+import type { Aggregate, Expiry, FieldPath, Filter, ReadLevel, WriteAct, WriteStep } from "../../data/query/query.js";
 import { isRequestId } from "../../data/query/request.js";
 import { decodeRangeFilter } from "../../data/query/tenant-filter.js";
 import { positionBytesLimit } from "../../data/table/key.js";
@@ -35,7 +37,6 @@ import type { Position } from "../../data/table/table.js";
 import { isTenantKey } from "../../data/table/tenant.js";
 import { isGroup } from "../../prediction/load/group.js";
 import { decodeScanExtras, decodeScanOptions, encodeScanExtras, encodeScanOptions } from "./scan-options.js";
-import { decodeStepOptions, encodeStepOptions } from "./step-options.js";
 
 export const opCode = { get: 0, write: 1, scan: 2, aggregate: 3, changes: 4, fault: 5 } as const;
 const acts: readonly WriteAct[] = ["put", "insert", "update", "delete", "change", "check"];
@@ -529,4 +530,51 @@ function isWithin(given: unknown, min: number, max: number): given is number {
 /** A non-negative, possibly fractional number of milliseconds. */
 function isAmount(given: unknown): given is number {
   return typeof given === "number" && given >= 0 && given <= Number.MAX_SAFE_INTEGER;
+}
+
+// Encodes the optional parts of a write step: conditions, field operators and expiry.
+// They follow the usual elements, so that an older node rejects the step instead of ignoring them.
+
+type Terms = Pick<WriteStep, "condition" | "change" | "expiry" | "upsert">;
+
+const shape = z.strictObject({
+  if: z.unknown().optional(),
+  change: z.unknown().optional(),
+  afterMs: z.number().min(0).optional(),
+  /** Null means that the row never expires. */
+  atMs: z.number().nullable().optional(),
+  upsert: z.literal(true).optional(),
+});
+
+/** Returns undefined if the step has no optional parts. */
+function encodeStepOptions({ condition, change, expiry, upsert }: Terms): object | undefined {
+  if (condition === undefined && change === undefined && expiry === undefined && upsert === undefined) return undefined;
+  return {
+    ...(condition === undefined ? {} : { if: encodeFilter(condition) }),
+    ...(change === undefined ? {} : { change: encodeChange(change) }),
+    ...(expiry === undefined ? {} : encodeExpiry(expiry)),
+    ...(upsert === undefined ? {} : { upsert }),
+  };
+}
+
+function encodeExpiry(expiry: Expiry): object {
+  if ("afterMs" in expiry) return { afterMs: expiry.afterMs };
+  return { atMs: expiry.atMs === Number.POSITIVE_INFINITY ? null : expiry.atMs };
+}
+
+/** Returns undefined if `given` is malformed or has unknown fields. */
+function decodeStepOptions(given: unknown): Terms | undefined {
+  const read = shape.safeParse(given);
+  if (!read.success) return undefined;
+  const { if: rawFilter, change: changes, afterMs, atMs, upsert } = read.data;
+  const condition = rawFilter === undefined ? undefined : decodeFilter(rawFilter);
+  const change = changes === undefined ? undefined : decodeChange(changes);
+  if (condition?.ok === false || change?.ok === false) return undefined;
+  return {
+    ...(condition === undefined ? {} : { condition: condition.value }),
+    ...(change === undefined ? {} : { change: change.value }),
+    ...(afterMs === undefined ? {} : { expiry: { afterMs } }),
+    ...(atMs === undefined ? {} : { expiry: { atMs: atMs ?? Number.POSITIVE_INFINITY } }),
+    ...(upsert === undefined ? {} : { upsert }),
+  };
 }

@@ -8,24 +8,217 @@ import * as z from "zod";
 import { limits } from "../../base/config/limits.js";
 import { fail, ok, type Result } from "../../base/kernel/fault.js";
 import { isName } from "../../base/names/subjects.js";
+import { backupName, backupTime, boundedGaps, maxProblemLength } from "../../control/ledger/backup-reports.js";
 import { maxFirstVersion } from "../../control/ledger/first-lsn.js";
 import { ledgerPointSchema } from "../../control/ledger/history.js";
 import { strategies } from "../../control/ledger/move.js";
 import { tenantKeySchema } from "../../data/table/tenant.js";
+import { maxPeriods } from "../../prediction/forecast/calendar.js";
+import { eventShape } from "../../prediction/forecast/event-form.js";
 import { type HorizonName, horizonNames } from "../../prediction/forecast/horizons.js";
 import { isGroup } from "../../prediction/load/group.js";
+import { maxLocalNodes } from "../options/declarations.js";
 import { tableChanges } from "./admin.js";
-import { backupOperations } from "./backup-operations.js";
-import { calendarOperations } from "./calendar-operations.js";
-import { eventOperations } from "./event-operations.js";
 import { count, uniqueScope } from "./fields.js";
-import { growthOperations } from "./growth-operations.js";
 import { journalOperations } from "./journal-operations.js";
 import { at, atLeaders, atLeadersAs, type Operation, type Place } from "./operation.js";
-import { planningOperations } from "./planning-operations.js";
-import { recoveryOperations } from "./recovery-operations.js";
 import { tenantOperations } from "./tenant-operations.js";
 import { userOperations } from "./user-operations.js";
+
+// Declares the cluster operations that show and complete the recovery of a lost ledger.
+
+const recoveryOperations = {
+  recovery: atLeaders({
+    description: "show whether the cluster's metadata must be recovered, what the nodes hold, and what may be lost",
+    body: z.strictObject({}),
+    answer: "{partitions: [{partition, state, cause, source, tables, nodes, risks, remedy}]}",
+    leaders: "all",
+    toReply: (_body, answers) => ({
+      partitions: answers.flatMap(({ recovery }) => recovery ?? []).sort((a, b) => a.partition - b.partition),
+    }),
+  }),
+  recover: atLeaders({
+    description: "rebuild the cluster's metadata after the NATS data was lost or rolled back",
+    body: z.strictObject({ from: z.enum(["nodes", "ledger"]) }),
+    answer: "{done}",
+    audited: ["from"],
+    leaders: "all",
+  }),
+} as const;
+
+// Declares the operations by which backups carry what the planner knows to another cluster.
+
+const planningOperations = {
+  exportPlanning: at("router", {
+    description: "read the policy, the profiles and recent splits and merges for a backup",
+    command: "backup",
+    body: z.strictObject({ skip: z.int().min(0).default(0) }),
+    answer: "{policy?, items, next}",
+  }),
+  importProfile: at("router", {
+    description: "store a profile from a backup",
+    command: "restore",
+    body: z.strictObject({ profile: z.unknown() }),
+    answer: "{profile}",
+    audited: [],
+  }),
+  exportLoadHistory: at("supervisor", {
+    description: "read the hourly load history for a backup",
+    command: "backup",
+    body: z.strictObject({ after: z.strictObject({ created: z.string(), seq: z.int().min(0) }).optional() }),
+    answer: "{rollups, position, more}",
+  }),
+  importLoadHistory: at("supervisor", {
+    description: "add hours from a backup to the load history",
+    command: "restore",
+    body: z.strictObject({ rollups: z.array(z.base64()) }),
+    answer: "{done}",
+    audited: [],
+  }),
+  rereadLoadHistory: atLeaders({
+    description: "make the forecasters start again from the stored load history",
+    command: "restore",
+    body: z.strictObject({}),
+    answer: "{done}",
+    audited: [],
+    leaders: "first",
+  }),
+} as const;
+
+// Declares the cluster operations that add NATS servers, machines and nodes.
+
+const growthOperations = {
+  resize: at("supervisor", {
+    description: "add or remove nodes on a machine while the cluster runs",
+    body: z.strictObject({ nodes: z.int().min(1).max(maxLocalNodes), machine: z.string().max(64).optional() }),
+    answer: "{added, removed}",
+    audited: ["nodes", "machine"],
+  }),
+  grow: at("supervisor", {
+    description: "grow a cluster on one machine to three NATS servers, or to several machines",
+    body: z.strictObject({
+      natsServers: z.literal(3).optional(),
+      machines: z.string().max(4096).optional(),
+      routePort: z.int().min(1).max(65_535).optional(),
+      folderKey: z.string().max(64).optional(),
+      dryRun: z.boolean().optional(),
+    }),
+    answer: "{isNeeded, bytes, pauseMs, joinFile?, warnings}",
+    audited: ["natsServers", "machines", "dryRun"],
+  }),
+  cancelGrowth: at("supervisor", {
+    description: "abandon a growth that is waiting for its servers",
+    command: "grow",
+    body: z.strictObject({}),
+    answer: "{cancelled}",
+    audited: [],
+  }),
+  growthState: at("supervisor", {
+    description: "show the progress of a growth",
+    command: "grow",
+    body: z.strictObject({}),
+    answer: "{phase, detail, pausedMs?}",
+  }),
+} as const;
+
+// Declares the operations that announce load and ask whether it fits.
+
+const eventOperations = {
+  expect: at("router", {
+    description: "announce an event, and show whether its load fits and what will be done before it",
+    body: eventShape,
+    answer: "ExpectedLoad",
+    audited: ["tenant", "group", "table", "at", "for", "rate", "factor", "dryRun"],
+  }),
+  outlook: at("router", {
+    description: "show whether the load of an announced event or a profile still fits",
+    command: "expect show",
+    body: z.strictObject({ name: z.string() }),
+    answer: "ExpectedLoad",
+  }),
+} as const;
+
+// Declares the cluster operations on the calendar of special days.
+
+const day = z.union(
+  [z.string(), z.strictObject({ from: z.string(), to: z.string().optional(), kind: z.string().optional() })],
+  { error: "must be a date such as 2026-12-25, or {from, to?, kind?}" },
+);
+
+const calendarOperations = {
+  calendar: at("router", {
+    description: "show the calendar of special days",
+    command: "calendar show",
+    body: z.strictObject({}),
+    answer: "{calendar}",
+  }),
+  setCalendar: at("router", {
+    description: "replace the calendar of special days, such as holidays and sales",
+    command: "calendar set",
+    body: z.strictObject({
+      days: z.array(day).max(maxPeriods, { error: `at most ${maxPeriods} are allowed; remove past or distant ones` }),
+      timeZone: z.string().optional(),
+    }),
+    answer: "{timeZone, days}",
+    audited: ["timeZone"],
+  }),
+  clearCalendar: atLeadersAs({
+    description: "remove the calendar of special days",
+    command: "calendar clear",
+    body: z.strictObject({}),
+    answer: "{done}",
+    audited: [],
+    leaders: "first",
+    asks: () => ({ kind: "setCalendar" }),
+  }),
+} as const;
+
+// Declares the cluster operations through which continuous backups report their progress.
+
+const gap = z
+  .strictObject({ fromMs: backupTime, toMs: backupTime })
+  .refine(({ fromMs, toMs }) => fromMs <= toMs, { error: "a gap must not end before it begins" });
+
+const backupOperations = {
+  // Not audited, because every backup reports several times a minute.
+  reportBackup: atLeadersAs({
+    description: "record the progress of a continuous backup, or forget that backup",
+    body: z
+      .strictObject({
+        name: backupName,
+        /** The latest and the earliest time that can be restored. */
+        coveredUntilMs: backupTime.optional(),
+        oldestMs: backupTime.optional(),
+        /** Periods between those times that cannot be restored. */
+        gaps: z.array(gap).optional(),
+        problem: z.string().optional(),
+        remove: z.boolean().optional(),
+      })
+      .refine(
+        ({ remove, coveredUntilMs, oldestMs }) =>
+          [coveredUntilMs, oldestMs].every((timeMs) => (timeMs === undefined) === (remove === true)),
+        { path: ["coveredUntilMs"], error: "give either coveredUntilMs and oldestMs, or remove: true" },
+      ),
+    answer: "{done}",
+    leaders: "first",
+    asks({ name, remove, coveredUntilMs = 0, oldestMs = 0, gaps = [], problem }) {
+      if (remove === true) return { kind: "removeBackup", name };
+      const progress = { name, coveredUntilMs, oldestMs, gaps: boundedGaps(gaps) };
+      return {
+        kind: "reportBackup",
+        progress: problem === undefined ? progress : { ...progress, problem: problem.slice(0, maxProblemLength) },
+      };
+    },
+  }),
+  backups: atLeadersAs({
+    description: "list continuous backups with their last report and their lag",
+    body: z.strictObject({}),
+    answer: "{backups: [{name, coveredUntilMs, oldestMs, gaps, problem?, reportedAtMs, reportAgeMs, lagMs}]}",
+    leaders: "first",
+    asks: () => ({ kind: "listBackups" }),
+    toReply: (_body, [answer]) => ({ backups: answer?.backups ?? [] }),
+  }),
+} as const;
 
 const nothing = z.object({});
 const table = z.string();

@@ -11,7 +11,6 @@ import { type Amount, amountFields, larger, minus, nothing, plus, positive } fro
 import { type Ownership, ownershipOf } from "./ownership.js";
 import type { Quota } from "./quota.js";
 import { type GroupReport, type GroupShare, maxReportedParts, type PartAmount } from "./report.js";
-import { WaitingParts } from "./waiting-parts.js";
 
 /** The storage that a write adds to a group's usage. */
 export interface Growth extends Amount {
@@ -361,4 +360,48 @@ function fullFault({ group, keys, ...quota }: Quota, field: "rows" | "bytes", us
   const limit = quota[field] ?? 0;
   const note = `group ${group} has ${used} ${field} in ${keys.join(", ")}, and its quota is ${limit}: delete rows, or raise it: foreshard quota set ${group} --${field} N`;
   return fault("NOT_POSSIBLE", note, { group, field, used, limit });
+}
+
+// Tracks the transaction participants on one node that wait for storage allowance in one group's quota, and the
+// leader's grants for them.
+
+type PartId = Pick<PartAmount, "transaction" | "fragment">;
+
+/** A waiting participant is retried every few milliseconds. After this long without a retry, it has left its queue. */
+const abandonedMs = 500;
+
+class WaitingParts {
+  private readonly parts = new Map<string, { part: PartAmount; sinceMs: number; lastMs: number }>();
+  private granted: readonly PartAmount[] = [];
+
+  sinceMs(part: PartId): number | undefined {
+    return this.parts.get(nameOf(part))?.sinceMs;
+  }
+
+  add(part: PartAmount, nowMs: number): void {
+    this.parts.set(nameOf(part), { part, sinceMs: this.sinceMs(part) ?? nowMs, lastMs: nowMs });
+  }
+
+  remove(part: PartId): void {
+    this.parts.delete(nameOf(part));
+  }
+
+  isGranted(part: PartAmount): boolean {
+    return this.granted.some((one) => nameOf(one) === nameOf(part) && part.rows <= one.rows && part.bytes <= one.bytes);
+  }
+
+  /** Lists the longest-waiting participants. Unused grants lapse, because the leader decides again on every report. */
+  report(): readonly PartAmount[] {
+    this.granted = [];
+    return [...this.parts.values()].slice(0, maxReportedParts).map(({ part }) => part);
+  }
+
+  hear(granted: readonly PartAmount[], askedAtMs: number): void {
+    this.granted = granted;
+    for (const [name, { lastMs }] of this.parts) if (askedAtMs - lastMs > abandonedMs) this.parts.delete(name);
+  }
+}
+
+function nameOf({ transaction, fragment }: PartId): string {
+  return `${transaction}/${fragment}`;
 }

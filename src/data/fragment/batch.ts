@@ -9,9 +9,11 @@ import { byteText, sameBytes } from "../../base/kernel/bytes.js";
 import type { Fault } from "../../base/kernel/fault.js";
 import { invariant } from "../../base/kernel/invariant.js";
 import { claimChangesRequired } from "../query/claims.js";
+import { checkDocument } from "../query/document.js";
 import type { OpResult } from "../query/exec.js";
 import { type IdempotencyKey, isRangePhase, type Phase } from "../query/phase.js";
 import type { WriteStep } from "../query/query.js";
+import { hasDocument } from "../query/query.js";
 import type { Position } from "../table/table.js";
 import { nameStep, notApplied, requestIdReused, tooLarge } from "./batch-faults.js";
 import type { BatchOptions, RowRule } from "./batch-options.js";
@@ -31,7 +33,7 @@ import {
 } from "./participant.js";
 import { bytesOfChanges, outcomeBytes } from "./phase-records.js";
 import { contains } from "./range.js";
-import { noReceipt, readReceipts, runsOf } from "./receipts.js";
+import { noReceipt, readReceipts, recallFromReceipts, runsOf } from "./receipts.js";
 import { changeBytes, type RowChange, versionOf } from "./record.js";
 import { digestOf } from "./request-digest.js";
 import { encodeOrReferToChanges, encodeResult, type RequestSet, receiptKey, requestBytes } from "./request-set.js";
@@ -40,7 +42,7 @@ import { replyFull, returnedBytes, withUnchangedRows } from "./returned-document
 import { growthOf, type Replacement } from "./row-growth.js";
 import { conflictingLocks, noRowLocks, type RowLock, type RowLocks } from "./row-locks.js";
 import { chargeIndexing, executeStep, type RowTime, type Stored } from "./step.js";
-import { repeatedReply, replyOf, type WriteRequest } from "./write-reply.js";
+import type { RequestLookup } from "./window.js";
 
 export interface Batch {
   readonly changes: readonly RowChange[];
@@ -378,4 +380,50 @@ function documentsOf(rows: readonly RowChange[]): readonly (Bytes | null)[] {
 
 function sizeOf({ rows = [], changes }: Plan): number {
   return bytesOfChanges(rows) + bytesOfChanges(changes) + outcomeBytes();
+}
+
+// Derives the reply to a write from its place in a log record, for the first attempt and for retries (I5).
+
+interface WriteRequest {
+  readonly requestId: string;
+  readonly steps: readonly WriteStep[];
+  /** Return the resulting documents. */
+  readonly returnDoc?: true;
+}
+
+/** Undefined if the request id is unknown. */
+function repeatedReply(request: WriteRequest, lookup: RequestLookup, options: BatchOptions): OpResult | undefined {
+  const { requestId, steps, returnDoc } = request;
+  const found = lookup.find(requestId);
+  if (found === undefined) return undefined;
+  // A request with an invalid document cannot have been executed before.
+  const isOther = !steps.every(isValid) || lookup.excludes(requestId, digestOf(requestId, steps));
+  if (isOther || found.count !== writesIn(steps)) return requestIdReused(requestId);
+  const carried = recallFromReceipts(request, lookup);
+  if (carried !== undefined) return withUnchangedRows(carried, steps, options);
+  const isInexact = (found.documents?.length ?? found.count) < found.count;
+  const repeated = {
+    ...replyOf(found.lsn, found.first, found.count),
+    ...((found.mayBeLegacyCommit || isInexact) && { isUnverified: true as const }),
+  };
+  if (returnDoc === undefined) return repeated;
+  return withUnchangedRows(
+    { ...repeated, documents: found.documents?.length ? found.documents : steps.map(() => null) },
+    steps,
+    options,
+  );
+}
+
+function isValid({ act, document }: WriteStep): boolean {
+  return !hasDocument(act) || checkDocument(document).ok;
+}
+
+function writesIn(steps: readonly WriteStep[]): number {
+  return steps.reduce((sum, { act }) => (act === "check" ? sum : sum + 1), 0);
+}
+
+function replyOf(lsn: number, first: number, count: number): Extract<OpResult, { op: "write" }> {
+  const versions: number[] = [];
+  for (let index = first; index < first + count; index++) versions.push(versionOf(lsn, index));
+  return { op: "write", versions };
 }

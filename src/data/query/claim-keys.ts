@@ -3,16 +3,17 @@
 // - A stored key tags each field that came from a list. Its plain key has no tags: two rows clash exactly when they
 //   share a plain key, so a row with a list claims both. Routers of 0.2 claim only the stored key.
 // - Keys contain whole values (case-folded if the index ignores case), so a value that is too long is rejected.
-// - An index that is unique within a partition needs the row's `position`; see `partition-claims.ts`.
+// - An index that is unique within a partition needs the row's `position`.
 
-import { type Bytes, byteText, sameBytes } from "../../base/kernel/bytes.js";
+import { type Bytes, byteText, joinBytes, sameBytes } from "../../base/kernel/bytes.js";
 import { fail, ok, type Result } from "../../base/kernel/fault.js";
 import { invariant } from "../../base/kernel/invariant.js";
 import { decodeKey, encodeKey } from "../table/key.js";
 import type { IndexDef, KeyValue, Position } from "../table/table.js";
+import { hashBytes } from "../table/tenant.js";
+import { readKeyValue } from "../table/tuple.js";
 import { comparedAs } from "./fold-case.js";
 import { type FieldValues, formerSpellings, lastingSpellings } from "./former-spellings.js";
-import { withinPartition } from "./partition-claims.js";
 import { pathText, valueAt } from "./path.js";
 import type { Document, Value } from "./query.js";
 
@@ -131,4 +132,39 @@ function tooLarge({ name, fields }: IndexDef, why: string): Result<never> {
   return fail("TOO_LARGE", `index ${name} on ${fields.map(pathText).join(", ")} is unique, and ${why}`, {
     index: name,
   });
+}
+
+// The values that a row claims in an index that is unique within a partition, if the partition may span fragments.
+// - The partition key comes first, so rows of different partitions never share a claim.
+// - Such an index accepts values of any length, as it does where one fragment enforces it. A long value is therefore
+//   represented by its beginning and a fingerprint, which together are longer than any value that is kept whole.
+
+/** The partition key and the most fields of an index fit into a key, even if each of their bytes must be escaped. */
+const wholeBytes = 64;
+const modulus = 2n ** 127n - 1n;
+const multiplier = 0x2360ed051fc65da44385df649fccf645n;
+const utf8 = new TextEncoder();
+
+/** `position` is that of a row in a hash table. */
+function withinPartition(position: Position, values: FieldValues): FieldValues {
+  const reader = { bytes: position, at: hashBytes };
+  readKeyValue(reader);
+  const fields = values.map((value) => (Array.isArray(value) ? value.map(shortened) : value && shortened(value)));
+  return [shortened(position.subarray(hashBytes, reader.at)), ...fields];
+}
+
+function shortened(value: Value): Value {
+  const bytes = typeof value === "string" ? utf8.encode(value) : value;
+  if (!(bytes instanceof Uint8Array) || bytes.length <= wholeBytes) return value;
+  return joinBytes(Uint8Array.of(typeof value === "string" ? 1 : 2), bytes.subarray(0, wholeBytes), fingerprint(bytes));
+}
+
+/** A polynomial hash modulo a Mersenne prime (Karp and Rabin, 1987). It is stored, so it must never change. */
+function fingerprint(bytes: Bytes): Bytes {
+  const padded = new Uint8Array(8 * Math.ceil(bytes.length / 8));
+  padded.set(bytes);
+  const words = new DataView(padded.buffer);
+  let sum = BigInt(bytes.length);
+  for (let at = 0; at < padded.length; at += 8) sum = (sum * multiplier + words.getBigUint64(at)) % modulus;
+  return Uint8Array.from({ length: 16 }, (_, at) => Number((sum >> BigInt(8 * at)) & 0xffn));
 }

@@ -16,15 +16,16 @@ import {
 import { decodeOrderBy } from "./decode-order.js";
 import { each, filterIn, pathIn, positionAt, type Target } from "./decode-parts.js";
 import { decodeBatch, decodeSingle } from "./decode-write.js";
-import { filterForms } from "./filter-forms.js";
+import { encodeFilter } from "./filter.js";
 import { decodeGroupTerm, eachPath, encodeGroupTerm, termName } from "./grouping.js";
 import { isInKeyOrder } from "./order.js";
 import { pathText } from "./path.js";
-import type { Aggregate, FieldPath, Filter, GroupTerm, Order, Query, ReadLevel } from "./query.js";
+import type { Aggregate, FieldPath, Filter, GroupTerm, Order, Query, ReadLevel, Value } from "./query.js";
 import { decodeRange, noTenantKey } from "./range.js";
 import { aggregateShape, type Fields, isDeadline, readFields, shapes } from "./request.js";
 import { tenantOfFilter } from "./tenant-filter.js";
-import { fieldNameError, isFields } from "./value.js";
+import { withoutPairs } from "./text-dates.js";
+import { canonicalValue, compareValues, fieldNameError, isFields } from "./value.js";
 
 export type QueryOp = keyof typeof shapes;
 /** The operations on a table, named by the last token of `foreshard.query.<table>.<op>`. */
@@ -298,4 +299,23 @@ function readLevelOf(asked: {
   }
   if (maxStaleMs === undefined) return ok({ level });
   return fail("BAD_REQUEST", `maxStaleMs requires level "bounded", not "${level}"`);
+}
+
+// The forms of a filter to which a cursor can be bound.
+
+/** New cursors use the first form. Those of release 0.3 are bound to the filter with its members as written. */
+function filterForms(filter: Filter | undefined): readonly unknown[] {
+  if (filter === undefined) return [null];
+  const unpaired = withoutPairs(filter);
+  return [canonicalForm(unpaired), encodeFilter(unpaired), encodeFilter(filter)];
+}
+
+/** Independent of the order of members, alternatives and the values of `in`. */
+function canonicalForm(filter: Filter): Value {
+  if ("all" in filter) return [filter.op, filter.all.map(canonicalForm).sort(compareValues)];
+  if (filter.op === "not") return [filter.op, canonicalForm(filter.of)];
+  if ("of" in filter) return [filter.op, filter.field, canonicalForm(filter.of)];
+  if (filter.op === "tenant") return [filter.op, filter.tenant];
+  if (filter.op === "in") return [filter.op, filter.field, filter.values.map(canonicalValue).sort(compareValues)];
+  return [filter.op, filter.field, canonicalValue(filter.value)];
 }

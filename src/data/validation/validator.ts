@@ -2,20 +2,20 @@
 // - Patterns run on RE2, which does not backtrack. Values are compared by their canonical text instead of in pairs.
 // - A document has a budget of work, counted in steps rather than time, so every process reaches the same verdict.
 
-import type { Ajv, Format, Options, ValidateFunction } from "ajv";
+import type { Ajv, ErrorObject, Format, Options, ValidateFunction } from "ajv";
 import type { DataValidateFunction } from "ajv/dist/types/index.js";
 import { limits } from "../../base/config/limits.js";
 import type { Fault } from "../../base/kernel/fault.js";
+import { fault } from "../../base/kernel/fault.js";
 import { type Fields, isFields } from "../../base/kernel/fields.js";
 import { isDecimalMultiple } from "../query/decimal.js";
 import type { Document, Value } from "../query/query.js";
 import { canonicalValue, typeOfValue } from "../query/value.js";
 import { costKeyword, type Expansion, expand, mistakeAt } from "./expand.js";
-import { formatNames, formatTest, uuidFormats } from "./formats.js";
+import { formatHints, formatNames, formatTest, uuidFormats } from "./formats.js";
 import { JsonView } from "./json-view.js";
 import { createAjv } from "./libraries.js";
 import { compilePattern, patternsTooLarge } from "./pattern.js";
-import { violationOf } from "./violation.js";
 
 /** A step is about one character in one state of a pattern. */
 const budget = { perDocument: 200_000, perValue: 200, perCharacter: 64, perTest: 4, perDivision: 40 } as const;
@@ -189,4 +189,51 @@ function sizeOf(value: unknown): number {
   if (typeof value === "string") return value.length;
   if (Array.isArray(value)) return value.length * budget.perTest;
   return isFields(value) ? Object.keys(value).length * budget.perTest : 0;
+}
+
+// Turns the validator's errors into one fault that names the field.
+
+const maxTextLength = 160;
+
+/** `errors` ends with the keyword that failed, and begins with the reasons why each of its alternatives did. */
+function violationOf(errors: readonly ErrorObject[], document: unknown): Fault {
+  const described = errors.map((error) => describe(error, document));
+  const last = described.at(-1) ?? { path: [], keyword: "", problem: "is invalid" };
+  const hasAlternatives = last.keyword === "anyOf" || last.keyword === "oneOf";
+  // The alternative that got furthest is probably the one that was meant.
+  const { path, keyword, problem } = hasAlternatives
+    ? described.reduce((best, one) => (one.path.length > best.path.length ? one : best), last)
+    : last;
+  const field = shortened(path.join("").replace(/^\./, ""));
+  const message = `the table's schema is violated: ${field || "the document"} ${shortened(problem)}`;
+  return fault("BAD_DOCUMENT", message, { field, keyword });
+}
+
+function describe({ instancePath, keyword, params, message = "is invalid" }: ErrorObject, document: unknown) {
+  const path = pathOf(instancePath, document);
+  const extra: unknown = params.additionalProperty ?? params.unevaluatedProperty ?? params.propertyName;
+  if (params.missingProperty !== undefined)
+    return { path: [...path, `.${params.missingProperty}`], keyword, problem: "is required" };
+  if (extra !== undefined) return { path: [...path, `.${extra}`], keyword, problem: "is not allowed" };
+  const hint = keyword === "format" ? formatHints[params.format] : undefined;
+  if (hint !== undefined) return { path, keyword, problem: `${message}, ${hint}` };
+  return { path, keyword, problem: keyword === "false schema" ? "is not allowed" : message };
+}
+
+/** The steps of a JSON pointer, each as `.name` or `[index]`. */
+function pathOf(pointer: string, document: unknown): readonly string[] {
+  let parent = document;
+  return pointer
+    .split("/")
+    .slice(1)
+    .map((part) => {
+      const name = part.replaceAll("~1", "/").replaceAll("~0", "~");
+      const step = Array.isArray(parent) ? `[${name}]` : `.${name}`;
+      parent = Reflect.get(Object(parent), name);
+      return step;
+    });
+}
+
+function shortened(text: string): string {
+  return text.length <= maxTextLength ? text : `${text.slice(0, maxTextLength).toWellFormed()}…`;
 }

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { corrected } from "../../../actors/leader/planner/correction.js";
+import { corrected } from "../../../actors/leader/planner/load-forecast.js";
 import { medianIndex, quantileCount } from "../../../src/prediction/forecast/quantiles.js";
 
 const steps = 4;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { concurrentMovesAt, concurrentMovesOf } from "../../../actors/leader/moves/pace.js";
-import { whenWarm } from "../../../actors/leader/scaling/warm-up.js";
+import { whenWarm } from "../../../actors/leader/scaling/decision.js";
 import { hasCopiedSince } from "../../../actors/node/copying.js";
 import { cluster } from "./measured-cluster.js";
 import type { Sim } from "./world.js";

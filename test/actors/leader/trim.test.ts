@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { LogRetention } from "../../../actors/leader/log-retention.js";
 import type { Sessions } from "../../../actors/leader/sessions.js";
-import { createTrimmer } from "../../../actors/leader/trim.js";
+import { createTrimmer, LogRetention } from "../../../actors/leader/trim.js";
 import { defaultTiming } from "../../../src/base/config/limits.js";
 import type { Effects } from "../../../src/base/kernel/effect.js";
 import { seededRandom } from "../../../src/base/kernel/random.js";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { formerFoldingFault } from "../../../actors/node/former-folding.js";
+import { formerFoldingFault } from "../../../actors/node/exec.js";
 import { tenantKeyChanged } from "../../../src/api/tenant/planned-key.js";
 import { heldKeys } from "../../../src/data/query/claim-keys.js";
 import type { IndexDef } from "../../../src/data/table/table.js";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { historyFault } from "../../../actors/node/sender-history.js";
+import { historyFault } from "../../../actors/node/exec.js";
 import type { NodeState } from "../../../actors/node/state.js";
 import type { ExecRequest } from "../../../src/data/query/exec.js";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { labels } from "../../../cluster/changes/change-stream.js";
-import { compressCursor, expandCursor } from "../../../cluster/changes/stored-cursor.js";
+import { compressCursor, expandCursor } from "../../../cluster/changes/jetstream.js";
 import { allTables } from "../../../cluster/client/table-pages.js";
 import { FaultError } from "../../../cluster/platform/fault-error.js";
 import { encodeBody } from "../../../cluster/runtime/body.js";

@@ -1,7 +1,7 @@
 import { deepStrictEqual } from "node:assert/strict";
 import type { PlanAction, PlanInfo } from "../../../cluster/client/index.js";
 import { nodeOutlook, withoutStarted } from "../../../cluster/dashboard/outlook.js";
-import { createCapacityHistory } from "../../../cluster/monitoring/collector/capacity-history.js";
+import { createCapacityHistory } from "../../../cluster/monitoring/collector/monitor.js";
 import { planSummary } from "../../../cluster/monitoring/messages/health.js";
 import { assessHealth } from "../../../src/control/health/verdict.js";
 import { saturated } from "../../src/control/health/nodes.js";

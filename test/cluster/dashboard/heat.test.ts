@@ -2,9 +2,8 @@
 
 import assert from "node:assert/strict";
 import type { PlanInfo, ReshapeInfo } from "../../../cluster/client/index.js";
-import { heatMapOf } from "../../../cluster/dashboard/heat/heat-map.js";
-import { rangeLabel } from "../../../cluster/dashboard/heat/labels.js";
-import { joinedForecast, plannedLine } from "../../../cluster/dashboard/timeline.js";
+import { heatMapOf, rangeLabel } from "../../../cluster/dashboard/heat/heat-map.js";
+import { joinedForecast, plannedLine } from "../../../cluster/dashboard/overview.js";
 import { createFragmentHistory, type FragmentHistory } from "../../../cluster/monitoring/collector/fragment-history.js";
 import { joinBytes } from "../../../src/base/kernel/bytes.js";
 import { emptyView } from "../../../src/control/ledger/fold.js";

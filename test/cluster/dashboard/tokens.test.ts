@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { viewerToken } from "../../../cluster/dashboard/tokens.js";
+import { viewerToken } from "../../../cluster/dashboard/page.js";
 import { must } from "../../results.js";
 
 describe("a shared viewer token", () => {

@@ -4,8 +4,7 @@ import { existsSync } from "node:fs";
 import { readdir, readFile, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { type BinarySearch, findBinary } from "../../../cluster/nats-server/binary.js";
-import { bundledPath, bundledPlatform } from "../../../cluster/nats-server/bundled-server.js";
+import { type BinarySearch, bundledPath, bundledPlatform, findBinary } from "../../../cluster/nats-server/binary.js";
 import { isOutdated } from "../../../cluster/nats-server/server-version.js";
 import { Bench, faultOf, unwrap } from "./support.js";
 

@@ -4,8 +4,8 @@ import { type Check, checksOf, type Findings } from "../../../cluster/monitoring
 import type { Measurements } from "../../../cluster/monitoring/health/measurements.js";
 import { natsStatusChecks } from "../../../cluster/monitoring/health/nats-checks.js";
 import { conclusionOf } from "../../../scripts/cli/doctor.js";
-import { drainEffect, drainWarning } from "../../../scripts/cli/drain.js";
 import { fetchHealth } from "../../../scripts/cli/health.js";
+import { drainEffect, drainWarning } from "../../../scripts/cli/moves.js";
 import { screenOf, type TopSnapshot } from "../../../scripts/cli/top-screen.js";
 import { quietForecaster } from "../../../src/api/protocol/forecast.js";
 import { assessHealth } from "../../../src/control/health/verdict.js";

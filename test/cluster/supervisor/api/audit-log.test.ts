@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Msg } from "nats";
 import type { Answer, Inbox } from "../../../../cluster/runtime/inbox.js";
-import { readAudit } from "../../../../cluster/supervisor/api/audit-log.js";
+import { readAudit } from "../../../../cluster/supervisor/api/handlers.js";
 import { must, refused } from "../../../results.js";
 
 const saying = (body: object): Answer => ({

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { storageChecks, storageOutlookSchema } from "../../../../cluster/monitoring/health/storage.js";
 import { createMetricSet } from "../../../../cluster/monitoring/metrics/metric-set.js";
-import { storageMetrics } from "../../../../cluster/monitoring/metrics/storage-metrics.js";
+import { storageMetrics } from "../../../../cluster/monitoring/metrics/metrics.js";
 import { capacityBytes, nodesForData, nodesForWorkingSet } from "../../../../src/control/storage/node-count.js";
 import { StorageForecast } from "../../../../src/control/storage/outlook.js";
 import { isShortOfSpace, type NodeSpace, trackSpace } from "../../../../src/control/storage/space.js";
