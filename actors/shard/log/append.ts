@@ -224,9 +224,10 @@ export function submitCheckpoint(state: WithLog, epoch: number, context: Context
 }
 
 /** Checked before a record is appended: once it is in the log, every replica has to apply it. */
-function checkOutgoing({ replica, [$log]: appends }: WithLog, record: RecordBody): void {
+function checkOutgoing(state: WithLog, record: RecordBody): void {
+  const { replica } = state;
   const { kind, changes, rowsDelta, bytesDelta } = record;
-  invariant(appends.flight === undefined, "only one record is in flight");
+  invariant(state[$log].flight === undefined, "only one record is in flight");
   invariant(!replica.sealed, "no record follows a seal");
   checkOrder(replica, record);
   invariant(isWithinRange(replica, record), "a record changes only rows in its fragment's range");

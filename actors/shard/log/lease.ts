@@ -74,6 +74,7 @@ export function noteOpeningFence(state: WithLog, expectedSeq: number): void {
   if (streamSeqOf(expectedSeq) === 0) state[$log].awaitsLease = true;
 }
 
+/** Whether the primary must still wait. Once the lease has confirmed its role, the wait is over for good. */
 export function awaitsLease(state: WithLog): boolean {
   state[$log].awaitsLease &&= !hasNoSuccessor(state);
   return state[$log].awaitsLease;
