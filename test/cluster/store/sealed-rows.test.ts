@@ -8,7 +8,7 @@ import { type ComputeOutcome, createCompute } from "../../../cluster/runtime/wor
 import { type NodeStore, openStore } from "../../../cluster/store/store.js";
 import { emptyBytes } from "../../../src/base/kernel/bytes.js";
 import type { StoreWrite } from "../../../src/base/kernel/effect.js";
-import { readChunk } from "../../../src/data/fragment/chunk.js";
+import { expandBlock, readChunk } from "../../../src/data/fragment/chunk.js";
 import { type ChunkContents, type ChunksRequest, chunksJob } from "../../../src/data/fragment/chunk-reader.js";
 import { rowKey, rowRange, rowValue } from "../../../src/data/fragment/layout.js";
 import { emptyReplica, metadataWrite } from "../../../src/data/fragment/replica.js";
@@ -62,17 +62,18 @@ describe("sealed rows", () => {
     assert.ok(outcome.ok);
     const { chunks } = outcome.output as { chunks: ChunkContents[] };
     assert.ok(chunks.length > 2);
-    const blocks = chunks.map(({ block }) => Buffer.from(block));
     const destination = await reopen("destination");
+    const blocks = chunks.map(({ block }) => expandBlock(block, destination.store.compression) ?? assert.fail());
+    const originals = blocks.map((block) => Buffer.from(block));
     const newer = rowsOf(prefix, 2).slice(0, 10);
     destination.commit(rowsOf(prefix, 0).slice(5, 20), []);
-    for (const { block } of chunks) destination.commit(must(readChunk(block)), []);
+    for (const block of blocks) destination.commit(must(readChunk(block)), []);
     destination.commit([...newer, { key: rowsOf(prefix)[10]?.key ?? emptyBytes, value: undefined }], []);
     const expected = hex([...newer, ...rowsOf(prefix).slice(11)]);
     const { from, to } = rowRange(prefix, everything);
     assert.deepEqual(hex(destination.store.range(from, to, false)), expected);
     assert.deepEqual(hex((await reopen("destination")).store.range(from, to, false)), expected);
-    assert.ok(chunks.every(({ block }, at) => blocks[at]?.equals(block)));
+    assert.ok(blocks.every((block, at) => originals[at]?.equals(block)));
   });
 
   it("are never made from a damaged value", async () => {
