@@ -30,7 +30,7 @@ export type Demand = Immutable<z.output<typeof demandSchema>>;
 const steadyMs = 30_000;
 /** Short intervals are also examined together, for up to this period, because one alone has too few requests. */
 const stepMs = 10_000;
-/** Rejections are counted a second or more late, so a shorter period may have those of the time before it. */
+/** Rejections are counted late and in lumps, so a shorter period may have too many of them or too few. */
 const minObservedMs = 2000;
 const stepFactor = 1.4;
 /** The change must also exceed this many standard deviations of random arrivals. */
@@ -87,13 +87,12 @@ export class DemandMeter {
     return this.demand();
   }
 
-  /** The shortest run of the latest intervals in which the load has fallen, or has risen for at least `minMs`. */
+  /** The shortest run of the latest intervals, of at least `minMs`, in which the load has changed. */
   private sinceStep(minMs: number): Interval[] | undefined {
     const run = { spanMs: 0, work: 0, count: 0 };
     for (let at = this.recent.length - 1; at >= 0; at--) {
       for (const field of ["spanMs", "work", "count"] as const) run[field] += this.recent[at]?.[field] ?? 0;
-      const isRise = run.work * 1000 * this.seconds > this.localWork * run.spanMs;
-      if ((run.spanMs >= minMs || !isRise) && this.isStep(run)) return this.recent.slice(at);
+      if (run.spanMs >= minMs && this.isStep(run)) return this.recent.slice(at);
     }
     return undefined;
   }

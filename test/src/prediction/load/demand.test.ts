@@ -94,6 +94,16 @@ describe("work accounting", () => {
     for (const rate of rates.slice(-2)) assert.ok(Math.abs(rate - 600) < 10, `${rates}`);
   });
 
+  it("does not take one second with few counted rejections for the end of an overload", () => {
+    const [meter, counter] = [new DemandMeter(), createCounter()];
+    const rates = [400, 400, 400, 400, 400, 200, 600].map((unserved) => {
+      for (let left = 200; left > 0; left--) addTo(counter.cell(16, 1, "shop"), get, 0, 0, 1);
+      addUnserved(counter.cell(16, 1, "shop"), get, unserved, unserved);
+      return meter.note(counter.take(), 1000, 1).qps;
+    });
+    for (const rate of rates) assert.ok(Math.abs(rate - 600) < 50, `${rates}`);
+  });
+
   it("does not let one expensive query reprice a forecast", () => {
     assert.ok(updatePrice(updatePrice(undefined, 5000, 5000, 1000), 1, 100, 1000).workPerQuery < 1.1);
   });
