@@ -26,11 +26,7 @@ describe("package-lock.json", () => {
   });
 
   it("installs the bundled nats-server on every supported Node version", () => {
-    assert.equal(
-      locked.engines,
-      undefined,
-      "write the entry without its engines (see docs/internals/decisions.md, Dependencies)",
-    );
+    assert.equal(locked.engines, undefined, "write the entry without its engines (see docs/internals/dependencies.md)");
     assert.equal(locked.optional, true);
     assert.deepEqual([locked.os, locked.cpu], [["linux"], ["x64"]]);
     assert.equal(manifest.engines.node, ">=20.19");
