@@ -9,6 +9,7 @@ import { findBinary } from "../../../cluster/nats-server/binary.js";
 import { countServers } from "../../../cluster/nats-server/census.js";
 import { freePorts } from "../../../cluster/nats-server/ports.js";
 import { until } from "../../../cluster/nats-server/until.js";
+import { freeze } from "../../freeze.js";
 import { hangMs } from "../../hang.js";
 import { accountWith } from "./external-server.js";
 import { type Bench, unwrap } from "./support.js";
@@ -66,7 +67,11 @@ export class ServerGroup {
     assert.equal(server.exitCode, null, "the server refused its configuration");
   }
 
-  kill(name: string, signal: NodeJS.Signals = "SIGKILL"): void {
-    assert.ok(this.processes.get(name)?.kill(signal));
+  kill(name: string): void {
+    assert.ok(this.processes.get(name)?.kill("SIGKILL"));
+  }
+
+  freeze(name: string): Promise<void> {
+    return freeze(this.processes.get(name)?.pid ?? assert.fail(`${name} is not running`));
   }
 }

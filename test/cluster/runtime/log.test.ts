@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
 import type { Engine } from "../../../cluster/nats-server/nats-server.js";
 import { until } from "../../../cluster/nats-server/until.js";
 import { appendOutcome } from "../../../cluster/runtime/log.js";
@@ -13,6 +12,7 @@ import {
 } from "../../../cluster/runtime/streams.js";
 import type { AppendOutcome } from "../../../src/base/kernel/effect.js";
 import { streams } from "../../../src/base/names/subjects.js";
+import { freeze } from "../../freeze.js";
 import { hangMs } from "../../hang.js";
 import { type Calls, group0, options, unwrap, WorldBench, wordsOf } from "./support.js";
 
@@ -194,11 +194,8 @@ describe("streams and log", () => {
   it("returns unknown while the server is frozen, because the record may be stored", async () => {
     const pid = engine.servers()[0]?.pid ?? 0;
     assert.ok(pid > 0);
-    process.kill(pid, "SIGSTOP");
-    // Signals are delivered asynchronously.
-    const isStopped = async () => (await readFile(`/proc/${pid}/stat`, "utf8")).includes(") T ");
     try {
-      assert.ok(await until(isStopped, hangMs, 1));
+      await freeze(pid);
       assert.deepEqual(await log.append(6, "late", 0), { kind: "unknown" });
     } finally {
       process.kill(pid, "SIGCONT");

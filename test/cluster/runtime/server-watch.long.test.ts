@@ -25,7 +25,7 @@ describe("server watch on real servers", function () {
     assert.ok(await until(async () => nats.info?.connect_urls?.length === 3, hangMs));
     nats.subscribe("echo", { callback: (_, msg) => void msg.respond(msg.data) });
 
-    group.kill("s1", "SIGSTOP");
+    await group.freeze("s1");
     const isEchoed = (): Promise<boolean> =>
       nats.request("echo", "here", { timeout: 500 }).then(
         (reply) => reply.string() === "here",
