@@ -123,7 +123,8 @@ export async function liveEnvironment(
 
 async function openSession(programs: Programs, kind: "library" | "plain", login: Login): Promise<Session> {
   if (kind === "plain") {
-    const { ask, close } = await openQueryClient(login);
+    // As docs/operate/security.md advises: a valid login is rejected while no supervisor answers.
+    const { ask, close } = await openQueryClient(login, { ignoreAuthErrorAbort: true });
     return { client: createClient(plainCall(ask), close), exit: close };
   }
   const credentials = `${encodeURIComponent(login.user)}:${encodeURIComponent(login.pass)}`;
