@@ -27,6 +27,7 @@ const minifiedEntry = "scripts/cli/main.js";
 /** Not bundled: native code, and packages that are rarely used, load adjacent files or serve the application. */
 const external = [
   "@aws-sdk/client-s3",
+  "@harperfast/rocksdb-js",
   "ical.js",
   "lmdb",
   "msgpackr-extract",

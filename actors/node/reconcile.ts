@@ -85,13 +85,15 @@ function isReconcileAgain(effect: Effect): boolean {
   return effect.kind === "tell" && "kind" in effect.message && effect.message.kind === "reshaped";
 }
 
-function takeIndexes({ services }: NodeState, { partition, tables }: ClusterView): void {
+function takeIndexes({ services, wiring }: NodeState, { partition, tables }: ClusterView): void {
   for (const { id, indexes = [] } of tables.values()) {
     const prefix = tablePrefix(partition, id);
     const kept = indexes.filter(({ refused }) => refused === undefined);
     if (kept.length === 0) services.indexes.define(prefix, undefined);
-    else if (services.indexes.of(prefix)?.of !== indexes)
+    else if (services.indexes.of(prefix)?.of !== indexes) {
+      for (const index of kept) wiring.store.declareIndex?.(prefix, index.id, index.fields.length);
       services.indexes.define(prefix, prepareIndexes(kept, indexes));
+    }
   }
 }
 

@@ -16,6 +16,7 @@ import type { Log } from "../platform/log.js";
 import { memoryError, memoryLimitMiB, planMemory } from "../platform/memory.js";
 import { type ThreadAccount, ThreadAccounts } from "../platform/thread-accounts.js";
 import { type Connection, openClientsConnection, openConnection } from "../runtime/connection.js";
+import type { FileTransfers } from "../runtime/files/transfers.js";
 import { type OpenGauges, openGauges } from "../runtime/gauges.js";
 import type { RequestCounts } from "../runtime/requests.js";
 import { openResourceGauge } from "../runtime/resource-gauge.js";
@@ -129,6 +130,12 @@ async function storeOf(spec: HostSpec, log: Log): Promise<Result<NodeStore | und
   return openStore(join(spec.dataDir, "store"), randomUUID, spec.compaction === false ? undefined : { log }, io);
 }
 
+async function transfersOf({ id, nats }: HostSpec, store: NodeStore | undefined): Promise<FileTransfers | undefined> {
+  if (store?.files === undefined) return undefined;
+  const { FileTransfers } = await import("../runtime/files/transfers.js");
+  return new FileTransfers(store, store.files, { node: id, address: nats });
+}
+
 interface Open {
   readonly log: OpenLog;
   readonly account: ThreadAccount;
@@ -155,6 +162,7 @@ async function run(spec: HostSpec, compose: Compose, open: Open): Promise<Host> 
     connection,
     clients,
     store,
+    transfers: await transfersOf(spec, store),
     streams: streamsOf(spec),
     times: { appendTimeoutMs: spec.timing.appendTimeoutMs, readTimeoutMs: spec.timing.askTimeoutMs },
     random: seededRandom(randomInt(2 ** 32)),

@@ -109,6 +109,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
       "foreshard.control.*.heartbeat",
       "foreshard.control.*.heartbeat.*",
       "foreshard.node.*.peer",
+      "foreshard.node.*.files",
       "foreshard.query._transactions.settle",
       ...clientAnswers,
       ...inboxesOf("router", "node", "control", "core"),
@@ -116,6 +117,7 @@ export const permissionsOf: { readonly [U in InnerUser]: Permissions } = {
     subscribe: [
       "foreshard.node.*.exec",
       "foreshard.node.*.peer",
+      "foreshard.node.*.files",
       ...clientRequests("foreshard.query.*.read.*", "foreshard.query.*.write.*", "foreshard.query.*.check.*"),
       leaderElected,
       copySubject("foreshard.log.*.*"),

@@ -18,6 +18,7 @@ import type { Log } from "../platform/log.js";
 import type { NodeStore } from "../store/store.js";
 import { BackgroundPacer } from "./background-pacer.js";
 import { isClientSubject } from "./client-subjects.js";
+import type { FileTransfers } from "./files/transfers.js";
 import { type Inbox, openInbox } from "./inbox.js";
 import { withLeaderChanges } from "./leader-changes.js";
 import { createLogStreams, type LogStreams, type LogTimeouts } from "./log.js";
@@ -42,6 +43,8 @@ export interface WorldSpec {
   readonly clients?: Transport | undefined;
   /** Absent on hosts without a store. */
   readonly store: NodeStore | undefined;
+  /** Absent unless the store can move files. */
+  readonly transfers?: FileTransfers | undefined;
   readonly streams: StreamsOptions;
   readonly times: LogTimeouts;
   readonly random: Random;
@@ -259,7 +262,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
       timers.close();
       pacer.close();
       inbox.close();
-      await compute.close();
+      await Promise.all([compute.close(), spec.transfers?.close()]);
     },
   };
 }
@@ -322,14 +325,22 @@ function performersOf({
         (outcome) => answer(actor, { kind: "answered", ticket, outcome }, urgent),
         behalf,
       ),
-    commit(actor, { writes, clears, ticket, soon }) {
+    offerFiles: (_actor, effect) => spec.transfers?.offer(effect),
+    fetchFiles(actor, effect) {
+      const { ticket } = effect;
+      void spec.transfers?.fetch(effect).then((body) => {
+        answer(actor, { kind: "answered", ticket, outcome: { kind: "answer", body } });
+      });
+    },
+    commit(actor, { writes, clears, ticket, soon, files }) {
       if (spec.store === undefined) throw new Error("this host has no store");
       const done =
         ticket === undefined
           ? undefined
           : (why?: ReturnType<typeof fault>): void =>
               answer(actor, { kind: "committed", ticket, ...(why === undefined ? {} : { fault: why }) });
-      spec.store.commit(writes, clears ?? [], done, soon);
+      if (files !== undefined) spec.transfers?.keep(files.name);
+      spec.store.commit(writes, clears ?? [], done, soon, files);
     },
     prefetch(actor, { reads, background, ticket }) {
       if (spec.store === undefined) throw new Error("this host has no store");

@@ -4,11 +4,16 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
+import { rootIn, usesRocksDb } from "./rocksdb/folder.js";
 
 const markName = "damaged";
 
 export function corruptionMessage(path: string, why: string): string {
   return `${path} is damaged: ${why}. Move the node's folder away and start again: the node is rebuilt from the other replicas`;
+}
+
+function storedIn(dir: string): string {
+  return usesRocksDb(dir) ? rootIn(dir) : join(dir, "data.mdb");
 }
 
 /** Writes a marker file that later starts will find. */
@@ -18,7 +23,7 @@ export function markDamage(dir: string, why: string): Fault {
   } catch {
     // If the marker cannot be written, the next run detects the damage when it reads the value.
   }
-  return fault("DATA_DIR", corruptionMessage(join(dir, "data.mdb"), why));
+  return fault("DATA_DIR", corruptionMessage(storedIn(dir), why));
 }
 
 /** Refuses a store that was found damaged before. */
@@ -29,5 +34,5 @@ export function checkMark(dir: string): Result<void> {
   } catch {
     return ok(undefined);
   }
-  return fail("DATA_DIR", corruptionMessage(join(dir, "data.mdb"), why));
+  return fail("DATA_DIR", corruptionMessage(storedIn(dir), why));
 }

@@ -16,7 +16,7 @@ import { salvageIn } from "./salvage.js";
 import { tuning } from "./tuning.js";
 
 /** Smaller buckets would add more pages to each transaction, and larger ones more reads to each split. */
-const bucketSize: BucketSize = { rows: 8192, bytes: 8 * 1024 * 1024 };
+export const bucketSize: BucketSize = { rows: 8192, bytes: 8 * 1024 * 1024 };
 
 interface File {
   readonly disk: Disk;

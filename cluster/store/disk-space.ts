@@ -6,15 +6,18 @@ import { performance } from "node:perf_hooks";
 import type { StoreSpace } from "../../src/data/fragment/store-space.js";
 import { spaceAtSync } from "../platform/file-system-space.js";
 import { memoryLimitMiB } from "../platform/memory.js";
-import type { Writer } from "./writer.js";
 
 const everyMs = 1000;
 /** What `planMemory` leaves to the page cache. */
 const cacheShare = 0.6;
 
+export interface MeasuredFiles {
+  fileBytes(): number;
+  usage(): Pick<StoreSpace, "usedBytes" | "isSettled">;
+}
+
 /** The returned function gives the last known figures on an error. */
-export function diskSpaceOf(writer: Writer): () => StoreSpace | undefined {
-  const { dir } = writer.disk.context;
+export function diskSpaceOf(dir: string, files: MeasuredFiles): () => StoreSpace | undefined {
   const volume = `${kernelId()}/${statSync(dir).dev}`;
   const cacheBytes = Math.round(cacheShare * memoryLimitMiB() * 2 ** 20);
   let space: Omit<StoreSpace, "usedBytes" | "isSettled"> | undefined;
@@ -29,7 +32,7 @@ export function diskSpaceOf(writer: Writer): () => StoreSpace | undefined {
           cacheBytes,
           totalBytes,
           freeBytes,
-          fileBytes: writer.disk.file.allocatedBytes(),
+          fileBytes: files.fileBytes(),
         };
     } catch {
       // The folder is being removed, or the file replaced.
@@ -37,7 +40,7 @@ export function diskSpaceOf(writer: Writer): () => StoreSpace | undefined {
   }
   return () => {
     if (performance.now() - readAtMs >= everyMs) measure();
-    return space && { ...space, usedBytes: writer.disk.usedBytes, isSettled: writer.cleared.empty };
+    return space && { ...space, ...files.usage() };
   };
 }
 

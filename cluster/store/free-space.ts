@@ -2,6 +2,7 @@
 
 import { constants } from "node:os";
 import { performance } from "node:perf_hooks";
+import { fail, type Result } from "../../src/base/kernel/fault.js";
 import { spaceAtSync } from "../platform/file-system-space.js";
 
 const everyMs = 100;
@@ -30,4 +31,8 @@ export function isOutOfSpace(error: unknown, dir: string): boolean {
   const code = error instanceof Error && "code" in error ? error.code : undefined;
   const { ENOSPC, EDQUOT } = constants.errno;
   return [ENOSPC, EDQUOT, "ENOSPC", "EDQUOT"].some((known) => known === code) || freeSpaceOf(dir)() < minFreeBytes;
+}
+
+export function noSpaceToOpen(dir: string): Result<never> {
+  return fail("DATA_DIR", `the store in ${dir} cannot be opened: its disk is full; free space`, { diskFull: true });
 }

@@ -1,7 +1,7 @@
 // The interface through which a host uses its node's store.
 
-import type { StoreClear, StoreRead, StoreWrite } from "../../src/base/kernel/effect.js";
-import type { Fault } from "../../src/base/kernel/fault.js";
+import type { ReceivedFiles, StoreClear, StoreRead, StoreWrite } from "../../src/base/kernel/effect.js";
+import type { Fault, Result } from "../../src/base/kernel/fault.js";
 import type { Store } from "../../src/data/fragment/store.js";
 import type { CompactionStats } from "./compactor.js";
 import type { FileStats } from "./stats.js";
@@ -18,7 +18,10 @@ export interface NodeStore {
     clears: readonly StoreClear[],
     done?: (fault?: Fault) => void,
     soon?: boolean,
+    files?: ReceivedFiles,
   ): void;
+  /** Absent if the engine cannot move rows as files. */
+  readonly files: StoreFiles | undefined;
   /** Loads the reads into the cache. If the disk fails, the store reports that before it calls `done`. */
   prefetch(reads: readonly StoreRead[], background: boolean, done: () => void): void;
   /** Calls `open` when the disk holds exactly the commits so far. It stays so until `release`, at most `holdMs`. */
@@ -34,6 +37,18 @@ export interface NodeStore {
   onSpace(listener: (isFull: boolean) => void): void;
   /** Flushes pending commits, with a timeout, and closes. Without `flush` they are lost, as in a crash. */
   close(flush: boolean): Promise<void>;
+}
+
+export interface StoreFiles {
+  /** The folder for checkpoints and for the files that are being received. It is emptied when the store opens. */
+  readonly transfersDir: string;
+  /** The cells of the node's `IoBudget`. */
+  readonly budget: Float64Array;
+  /**
+   * Links the files that hold exactly these rows and their index entries into a new subfolder. Call it when a snapshot
+   * opens. UNAVAILABLE if the rows have no such files.
+   */
+  checkpoint(rows: StoreClear, name: string): Promise<Result<void>>;
 }
 
 export interface StoreStats extends FileStats {

@@ -187,6 +187,17 @@ export function union(ranges: readonly KeyRange[]): KeyRange[] {
   return merged;
 }
 
+/** In each range, the stretch from the first to the last key to which the batch gives a value. */
+export function writtenStretches(layer: Layer, ranges: readonly KeyRange[]): KeyRange[] {
+  const hasValue = (key: Uint8Array): boolean =>
+    layer.writes.value(layer.writes.find(key, hashOfKey(key))) !== undefined;
+  return ranges.flatMap((range) => {
+    const { keys, first, end } = layer.keys(range);
+    const written = keys.slice(first, end).filter((key) => hasValue(keyBytes(key)));
+    return written[0] === undefined ? [] : [{ from: written[0], to: `${written.at(-1)}\0` }];
+  });
+}
+
 function byStart(a: KeyRange, b: KeyRange): number {
   return a.from < b.from ? -1 : 1;
 }

@@ -92,7 +92,7 @@ export class PageLoader {
   }
 }
 
-function inLanes<T>(items: readonly T[], task: (item: T) => Promise<void>): Promise<unknown> {
+export function inLanes<T>(items: readonly T[], task: (item: T) => Promise<void>): Promise<unknown> {
   const [only] = items;
   if (only !== undefined && items.length === 1) return task(only);
   const left = items.values();

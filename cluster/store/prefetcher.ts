@@ -1,8 +1,9 @@
 // Answers whether the reads of actors are cached, and loads them. Buffered commits need no pages.
 
 import type { StoreRead, StoreSpan } from "../../src/base/kernel/effect.js";
-import type { Disk } from "./disk.js";
+import type { IoAccount } from "./io.js";
 import { hasClears, isBuffered, keyBytes, keyRangeOf, type Layer, unclearedParts, untouched } from "./overlay.js";
+import type { PageLoader } from "./page-loader.js";
 import type { SearchOptions } from "./page-search.js";
 import { tuning } from "./tuning.js";
 
@@ -12,7 +13,9 @@ const residentKeyspaces = [0x01, 0x02, 0x04, 0x06, 0x08, 0x0b, 0x0c];
 const startupKeyspaces = [0x03, 0x09];
 const allEntries: SearchOptions = {};
 
-export function loadStartupKeys({ loader }: Disk, maxBytes: number): Promise<void> {
+export type Loader = Pick<PageLoader, "isCached" | "load">;
+
+export function loadStartupKeys(loader: Loader, maxBytes: number): Promise<void> {
   return loader.load(spansOf([...residentKeyspaces, ...startupKeyspaces], maxBytes), allEntries);
 }
 
@@ -20,31 +23,32 @@ export class Prefetcher {
   private refreshedAtMs = 0;
 
   constructor(
-    private readonly disk: () => Disk,
+    private readonly loader: () => Loader,
+    private readonly io: IoAccount,
     private readonly layers: () => readonly Layer[],
     private readonly maxResidentBytes: number,
   ) {}
 
   isCached(read: StoreRead): boolean {
-    const { loader, context } = this.disk();
+    const loader = this.loader();
     const isCached =
       read instanceof Uint8Array
         ? loader.isCached(read, allEntries) || isBuffered(this.layers(), read)
         : this.storedParts(read).every((part) => loader.isCached(part, this.optionsFor([part])));
-    if (isCached) context.io.cachedReads++;
+    if (isCached) this.io.cachedReads++;
     return isCached;
   }
 
   async load(reads: readonly StoreRead[], background: boolean): Promise<void> {
     const parts = reads.flatMap((read) => this.storedParts(read));
-    await this.disk().loader.load(parts, { ...this.optionsFor(parts), background, isRequested: !background });
+    await this.loader().load(parts, { ...this.optionsFor(parts), background, isRequested: !background });
   }
 
   /** Keeps the resident keyspaces cached while other pages enter the cache. */
   async refresh(): Promise<void> {
     if (performance.now() - this.refreshedAtMs < tuning.cache.refreshMs) return;
     this.refreshedAtMs = performance.now();
-    await this.disk().loader.load(spansOf(residentKeyspaces, this.maxResidentBytes), allEntries);
+    await this.loader().load(spansOf(residentKeyspaces, this.maxResidentBytes), allEntries);
   }
 
   private storedParts(read: StoreRead): readonly StoreRead[] {

@@ -1,4 +1,4 @@
-// Reads of a store: the LMDB file, overlaid with the commits that are not on disk yet.
+// Reads of a store: its files, overlaid with the commits that are not on disk yet.
 
 import type { Bytes } from "../../src/base/kernel/bytes.js";
 import { byteText, joinBytes } from "../../src/base/kernel/bytes.js";
@@ -18,6 +18,8 @@ import {
   unclearedParts,
   untouched,
 } from "./overlay.js";
+
+export type StoredKeys = Pick<Disk, "get" | "range" | "walk">;
 
 export function getIn(disk: Pick<Disk, "get">, layers: readonly Layer[], key: Bytes): Bytes | undefined {
   const held = layers.every(isEmpty) ? undefined : lookUp(layers, key);

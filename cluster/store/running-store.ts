@@ -3,16 +3,15 @@
 // - `done` is called once the commit is durable, or with a fault if it has failed.
 // - A transaction that fails for lack of space is retried; the overlay serves its commits meanwhile.
 // - After any other failure the store rejects commits, so the disk holds a prefix of what was committed.
-// - All values except internal ones have a checksum; a mismatch stops the node immediately (see damage.ts).
+// - Stored values have checksums; a mismatch stops the node immediately (see damage.ts).
 // - A snapshot contains exactly the commits made before it was requested. Later ones stay in the overlay until
 //   `release`, or for at most `holdMs`.
 
+import type { ReceivedFiles } from "../../src/base/kernel/effect.js";
 import { type Fault, fault } from "../../src/base/kernel/fault.js";
 import { InvariantViolation, invariant } from "../../src/base/kernel/invariant.js";
 import type { Space } from "../../src/data/fragment/store.js";
-import type { CompactCopy } from "./compact-copy.js";
-import { type CompactionOptions, Compactor } from "./compactor.js";
-import { diskSpaceOf } from "./disk-space.js";
+import type { Engine, EngineHost } from "./engine.js";
 import { freeSpaceOf, isOutOfSpace, minFreeBytes } from "./free-space.js";
 import type { Identity } from "./identity.js";
 import type { NodeStore, Snapshot } from "./node-store.js";
@@ -20,12 +19,7 @@ import { Layer } from "./overlay.js";
 import { ReadError } from "./page-reader.js";
 import { Prefetcher } from "./prefetcher.js";
 import { getIn, rangeIn, walkIn } from "./reads.js";
-import { salvageIn } from "./salvage.js";
-import { fileStatsOf } from "./stats.js";
 import { deadline } from "./transactions.js";
-import { tuning } from "./tuning.js";
-import { Upkeep } from "./upkeep.js";
-import type { Writer } from "./writer.js";
 
 /**
  * Maximum delay before buffered commits are flushed. A transaction costs a sync and nearly a page per row, so larger
@@ -35,7 +29,7 @@ import type { Writer } from "./writer.js";
 const commitEveryMs = 1000;
 const fullBytes = 12 * 1024 * 1024;
 const soonMs = 10;
-/** Maximum entries per transaction; they are passed to LMDB synchronously, which blocks the event loop. */
+/** Maximum entries per transaction; handing them to the engine blocks the event loop. */
 const layerEntries = 24_000;
 const layerBytes = 16 * 1024 * 1024;
 /**
@@ -46,17 +40,11 @@ const holdMs = 5_000;
 const closeTimeoutMs = 10_000;
 const noSpace = fault("UNAVAILABLE", "the disk is full; free space, then try again");
 
-export interface Startup {
-  readonly compaction: CompactionOptions | undefined;
-  /** The copy of a compaction that the last run did not finish. */
-  readonly copy: CompactCopy | "discarded" | undefined;
-  readonly bufferBytes: number;
-}
-
-export function runStore(writer: Writer, { storeId, bootCount }: Identity, startup: Startup): NodeStore {
-  const { context } = writer.disk;
-  const { dir, io } = context;
-  const { bufferBytes } = startup;
+export function runStore(
+  createEngine: (host: EngineHost) => Engine,
+  { storeId, bootCount }: Identity,
+  bufferBytes: number,
+): NodeStore {
   /** What may be buffered for a snapshot reader, or while the disk is full before followers stop applying records. */
   const maxDelayedBytes = bufferBytes / 2;
   /** Batches of buffered commits, oldest first. The last takes new commits; the first is flushed during `writing`. */
@@ -87,11 +75,15 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
   let isStalled = false;
   let wasFull = false;
   let onSpace: (isFull: boolean) => void = () => undefined;
+  /** The files that a batch adds, by that batch. It holds only one commit. */
+  const attachments = new Map<Layer, ReceivedFiles>();
+  const isStopped = (): boolean => closing || failure !== undefined;
+  const engine = createEngine({ exclusively, unobserved, breakDown, isStopped });
+  const { context } = engine;
+  const { dir, io } = context;
   const freeBytes = freeSpaceOf(dir);
-  const compactor = new Compactor({ dir, writer, exclusively, unobserved, breakDown }, startup.compaction);
-  const upkeep = new Upkeep({ writer, exclusively, breakDown, isStopped: () => closing || failure !== undefined });
-  const overlay = (): readonly Layer[] => (writer.cleared.empty ? layers : [writer.cleared, ...layers]);
-  const prefetcher = new Prefetcher(() => writer.disk, overlay, bufferBytes);
+  const overlay = (): readonly Layer[] => (engine.cleared.empty ? layers : [engine.cleared, ...layers]);
+  const prefetcher = new Prefetcher(() => engine.loader(), io, overlay, bufferBytes);
 
   function space(): Space {
     const isDiskFull = isStalled || freeBytes() < minFreeBytes;
@@ -109,15 +101,18 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
   }
   function newest(): Layer {
     const last = layers[layers.length - 1];
-    const open = last !== undefined && !snapshots.has(last);
+    const open = last !== undefined && !snapshots.has(last) && !attachments.has(last);
     if (open && last.writes.size < maxEntries() && last.bytes < layerBytes) return last;
     return addLayer();
   }
-  /** In a large file, nearly every entry changes a page of its own. */
   function maxEntries(): number {
-    const { usedBytes, file } = writer.disk;
-    const dirtyBytes = Math.max(tuning.minDirtyBytes, bufferBytes);
-    return usedBytes <= dirtyBytes ? layerEntries : Math.min(layerEntries, dirtyBytes / file.meta.pageBytes);
+    return Math.min(layerEntries, engine.maxEntries());
+  }
+  function layerFor(files: ReceivedFiles): Layer {
+    const last = newest();
+    const layer = last.empty ? last : addLayer();
+    attachments.set(layer, files);
+    return layer;
   }
   function addLayer(): Layer {
     const layer = spare ?? new Layer();
@@ -161,10 +156,10 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
         await unheld();
         if (layers.length === 1) addLayer();
         const { bytes } = layer;
-        await writer.flush(layer);
+        await engine.flush(layer, attachments.get(layer));
+        attachments.delete(layer);
         invariant(layers[0] === layer, "batches are flushed one at a time, oldest first");
         invariant(layer.bytes === bytes, "a batch takes no commits while it is flushed");
-        compactor.flushed(layer);
         isStalled = false;
         layers.shift();
         spare = layer.recycle();
@@ -177,17 +172,17 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
       else breakDown(error);
     }
     resume();
-    upkeep.start();
+    engine.startUpkeep();
     prefetcher.refresh().catch(breakDown);
   }
   function occupy(): void {
     invariant(!busy, "the store's file has one writer at a time");
     busy = true;
-    writer.disk.releaseReader();
+    engine.setUnchanging?.(false);
   }
   function resume(): void {
     busy = false;
-    if (!closing && failure === undefined) writer.disk.keepReader();
+    if (!isStopped()) engine.setUnchanging?.(true);
     if (layers[0]?.empty !== false || closing) return;
     if (isOverdue) begin();
     else schedule(isFull() || isAwaited || snapshots.size > 0);
@@ -256,40 +251,34 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
   function giveUp(why: Fault): void {
     if (failure !== undefined) return;
     failure = why;
-    void compactor.stop();
+    void engine.stop();
     for (const layer of layers) settle(layer, why);
     failSnapshots(why);
     for (const listener of listeners) listener(why);
   }
 
   context.onDamage = giveUp;
-  writer.disk.keepReader();
-  if (startup.copy === "discarded") compactor.interrupted();
-  else if (startup.copy !== undefined) compactor.resume(startup.copy);
-  upkeep.start();
+  engine.setUnchanging?.(true);
+  engine.startUpkeep();
   return {
     store: {
-      get: (key) => getIn(writer.disk, overlay(), key),
-      range: (from, to, reverse) => rangeIn(writer.disk, overlay(), from, to, reverse),
-      walk: (from, to, visit) => walkIn(writer.disk, overlay(), { from, to }, visit),
-      salvage: (from, to) => salvageIn(writer.disk, overlay(), from, to),
+      ...engine.features,
+      get: (key) => getIn(engine.keys(), overlay(), key),
+      range: (from, to, reverse, rows) => rangeIn(engine.keys(rows), overlay(), from, to, reverse),
+      walk: (from, to, visit, rows) => walkIn(engine.keys(rows), overlay(), { from, to }, visit),
+      salvage: (from, to) => engine.salvage(overlay(), from, to),
       isCached: (read) => prefetcher.isCached(read),
       io: () => io.counters(),
       setSpareReads: (perSecond) => io.budget.setSpareReads(perSecond),
       needsBackpressure,
       compression: context.zstd,
-      digests: writer.digests.control(() => upkeep.start()),
-      allowCompression() {
-        writer.mayCompress = true;
-      },
       freeBytes,
-      diskSpace: diskSpaceOf(writer),
       space,
-      takeIncidents: () => compactor.takeIncidents(),
     },
     storeId,
     bootCount,
-    commit(writes, clears, done, soon = false) {
+    files: engine.files,
+    commit(writes, clears, done, soon = false, files = undefined) {
       if (failure !== undefined || closing) {
         const why = failure ?? fault("UNAVAILABLE", "the store is being closed");
         if (done !== undefined) setImmediate(done, why);
@@ -297,7 +286,7 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
       }
       // Empty batches are never flushed, so an empty commit waits for the last non-empty batch instead.
       const isEmpty = writes.length === 0 && clears.length === 0;
-      const layer = isEmpty ? lastFilled() : newest();
+      const layer = isEmpty ? lastFilled() : files === undefined ? newest() : layerFor(files);
       if (layer === undefined) {
         if (done !== undefined) setImmediate(done, undefined);
         return;
@@ -328,7 +317,7 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
       schedule(true);
     },
     waitingBytes,
-    figures: () => ({ ...fileStatsOf(writer.disk), compaction: compactor.stats() }),
+    figures: () => engine.figures(),
     needsBackpressure,
     onSpace(listener) {
       onSpace = listener;
@@ -338,19 +327,18 @@ export function runStore(writer: Writer, { storeId, bootCount }: Identity, start
     },
     async close(flush) {
       closing = true;
-      writer.disk.releaseReader();
+      engine.setUnchanging?.(false);
       for (const release of [...holds]) release();
       failSnapshots(fault("UNAVAILABLE", "the store is being closed"));
       abandoned = !flush;
       clearTimeout(timer);
       const limit = deadline(closeTimeoutMs);
-      await Promise.race([Promise.all([compactor.stop(), upkeep.ended()]), limit.reached]);
+      await Promise.race([Promise.all([engine.stop(), engine.upkeepEnded()]), limit.reached]);
       await Promise.race([writing, limit.reached]);
       if (flush && failure === undefined) begin();
       await Promise.race([writing, limit.reached]);
       limit.cancel();
-      await compactor.close();
-      await writer.disk.close();
+      await engine.close();
     },
   };
 }

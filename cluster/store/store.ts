@@ -12,12 +12,14 @@ import type { CompactionOptions } from "./compactor.js";
 import { checkMark } from "./damage.js";
 import { StoreDigests } from "./digests.js";
 import { type Disk, openDisk } from "./disk.js";
-import { freeSpaceOf, isOutOfSpace, minFreeBytes } from "./free-space.js";
+import { freeSpaceOf, isOutOfSpace, minFreeBytes, noSpaceToOpen } from "./free-space.js";
 import { readIdentity } from "./identity.js";
 import { IoAccount, IoBudget } from "./io.js";
+import { lmdbEngine } from "./lmdb-engine.js";
 import { checkLmdbFile } from "./lmdb-file.js";
 import type { NodeStore } from "./node-store.js";
 import { loadStartupKeys } from "./prefetcher.js";
+import { usesRocksDb } from "./rocksdb/folder.js";
 import { runStore } from "./running-store.js";
 import { Writer } from "./writer.js";
 import { loadZstd } from "./zstd.js";
@@ -44,6 +46,10 @@ export async function openStore(
   compaction?: CompactionOptions,
   { backgroundBytesPerSecond, bufferBytes = limits.storeBufferBytes }: IoOptions = {},
 ): Promise<Result<NodeStore>> {
+  if (usesRocksDb(dir)) {
+    const { openRocksDbStore } = await import("./rocksdb/open.js");
+    return openRocksDbStore(dir, drawId, { backgroundBytesPerSecond, bufferBytes });
+  }
   let disk: Disk | undefined;
   let copy: CompactCopy | "discarded" | undefined;
   try {
@@ -53,7 +59,7 @@ export async function openStore(
     if (!checked.ok) return checked;
     const io = new IoAccount(IoBudget.of(backgroundBytesPerSecond));
     disk = openDisk({ dir, io, zstd: await loadZstd(), onDamage: () => undefined });
-    await loadStartupKeys(disk, bufferBytes);
+    await loadStartupKeys(disk.loader, bufferBytes);
     const writer = new Writer(disk, new StoreDigests(await loadHash()));
     const identity = readIdentity((key) => writer.disk.db.get(key), dir, drawId);
     if (!identity.ok) return await disk.close().then(() => identity);
@@ -64,7 +70,8 @@ export async function openStore(
     // LMDB syncs its file, but not the new names.
     if (identity.value.bootCount === 1) for (const folder of [dir, dirname(dir)]) await syncFolder(folder);
     if (!canInspectCache) compaction?.log("warn", "blockingReads", { why: blockingReads });
-    return ok(runStore(writer, identity.value, { compaction, copy, bufferBytes }));
+    const startup = { compaction, copy, bufferBytes };
+    return ok(runStore((host) => lmdbEngine(writer, host, startup), identity.value, bufferBytes));
   } catch (error) {
     if (copy instanceof CompactCopy) await copy.close();
     await disk?.close();
@@ -88,8 +95,4 @@ async function recoverCopy(writer: Writer, mayContinue: boolean): Promise<Compac
   await copy.close();
   await copy.removeFolder();
   return "discarded";
-}
-
-function noSpaceToOpen(dir: string): Result<never> {
-  return fail("DATA_DIR", `the store in ${dir} cannot be opened: its disk is full; free space`, { diskFull: true });
 }

@@ -11,9 +11,9 @@ import { rowKeyspace } from "../../src/data/fragment/layout.js";
 import { checksumBytes, writeChecksum } from "./checksum.js";
 import type { StoreDigests } from "./digests.js";
 import type { Disk } from "./disk.js";
-import { type EntryTable, hashOfKey } from "./entry-table.js";
+import type { EntryTable } from "./entry-table.js";
 import { bookkeeping, compressedFormat, convertedMark, packCleared, packRedo, unpackRedo } from "./identity.js";
-import { type KeyRange, keyBytes, keyRangeOf, Layer, subtract, union } from "./overlay.js";
+import { type KeyRange, keyBytes, keyRangeOf, Layer, subtract, union, writtenStretches } from "./overlay.js";
 import { dictionaryKeys, rowsOfDictionary } from "./row-codec.js";
 import { tuning } from "./tuning.js";
 
@@ -192,16 +192,6 @@ function sealedValue(writes: EntryTable, entry: number): Bytes | undefined {
   const whole = writes.isSealed(entry) ? undefined : writes.whole(entry);
   if (whole !== undefined && value !== undefined) writeChecksum(whole, value);
   return value;
-}
-
-/** In each range, the stretch from the first to the last key to which the batch gives a value. */
-function writtenStretches(layer: Layer, ranges: readonly KeyRange[]): KeyRange[] {
-  const hasValue = (key: Bytes): boolean => layer.writes.value(layer.writes.find(key, hashOfKey(key))) !== undefined;
-  return ranges.flatMap((range) => {
-    const { keys, first, end } = layer.keys(range);
-    const written = keys.slice(first, end).filter((key) => hasValue(keyBytes(key)));
-    return written[0] === undefined ? [] : [{ from: written[0], to: `${written.at(-1)}\0` }];
-  });
 }
 
 /** The library's cursor advances once beyond its limit. */

@@ -89,7 +89,7 @@ const adminAnswers: Readonly<Record<"done" | "moves" | "verify" | "fault", Admin
 
 /** Excludes what was added after version 0.1. */
 type Peers = {
-  readonly [K in Exclude<PeerRequest["kind"], "held" | "pause" | "history" | "queries">]: Extract<
+  readonly [K in Exclude<PeerRequest["kind"], "held" | "pause" | "history" | "queries" | "files">]: Extract<
     PeerRequest,
     { kind: K }
   >;

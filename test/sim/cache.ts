@@ -62,7 +62,7 @@ export class SimCache {
         this.checkRead(key);
         return store.get(key);
       },
-      range: (from, to, reverse) => this.checked(store.range(from, to, reverse)),
+      range: (from, to, reverse, rows) => this.checked(store.range(from, to, reverse, rows)),
       salvage: (from, to) => this.checked(store.salvage?.(from, to) ?? store.range(from, to, false)),
       isCached: (read) => this.isCached(read),
     };

@@ -25,6 +25,8 @@ export interface Shape {
   readonly timing: Timing;
   /** Small, so that a copy takes many chunks and is often interrupted. */
   readonly copyBounds: CopyBounds;
+  /** The stores give and take files. */
+  readonly movesFiles?: boolean | undefined;
   /**
    * Low thresholds, so that a few clients trigger shared log messages and anchors expire often. Default: as in
    * production.

@@ -11,6 +11,7 @@ import type { Random } from "../../src/base/kernel/random.js";
 import type { SimCache } from "./cache.js";
 import type { Alarm, Clock, HostClock } from "./clock.js";
 import type { Computed, ComputePool } from "./compute.js";
+import type { SimFiles } from "./files.js";
 import type { LogServer } from "./log.js";
 import type { Network } from "./network.js";
 import { DamagedValue, type SimStore } from "./store.js";
@@ -21,6 +22,7 @@ export interface HostParts {
   readonly network: Network;
   readonly log: LogServer;
   readonly compute: ComputePool;
+  readonly files: SimFiles;
   readonly appendTimeoutMs: number;
   readonly readTimeoutMs: number;
   /** True if a flush failed on a full disk, which terminates the process. */
@@ -41,6 +43,7 @@ export interface HostConditions {
 
 export const calmHost: HostConditions = { stepMs: 0.05, flushMs: 4 };
 const stepBudget = 32;
+const maxSliceMs = 300;
 /** Production contains or repairs these; a simulation stops at them. */
 const bugEvents = ["shardFailed", "countsWrong", "recordOutOfRange", "messageRejected"];
 
@@ -184,6 +187,13 @@ export class Host implements World {
         );
       case "commit":
         return this.commit(actor, effect);
+      case "offerFiles":
+        return this.parts.files.offer(this, effect);
+      case "fetchFiles":
+        return void this.parts.clock.after(this.random.next() * maxSliceMs, () => {
+          const body = this.parts.files.fetch(effect, this.random);
+          answer({ kind: "answered", ticket: effect.ticket, outcome: { kind: "answer", body } });
+        });
       case "prefetch":
         return this.prefetch(actor, effect);
       case "compute":
@@ -251,13 +261,16 @@ export class Host implements World {
 
   private commit(actor: ActorId, effect: Extract<Outward, { kind: "commit" }>): void {
     if (this.store === undefined) throw new Error(`${this.name} has no store and ${actor} committed to it`);
-    const { ticket } = effect;
+    const { ticket, files } = effect;
     const durable =
       ticket === undefined
         ? undefined
         : () => this.come(() => this.kernel.deliver(actor, { kind: "committed", ticket }));
-    this.store.commit(effect.writes, effect.clears ?? [], durable);
-    this.cache?.noteWrites(effect.writes);
+    const attached =
+      files === undefined ? [] : this.store.attachmentWrites(files.rows, this.parts.files.take(files.name));
+    const writes = [...attached, ...effect.writes];
+    this.store.commit(writes, effect.clears ?? [], durable);
+    this.cache?.noteWrites(writes);
     if (this.flushing) return;
     this.flushing = true;
     this.parts.clock.after(this.random.next() * this.conditions.flushMs, () =>

@@ -35,6 +35,7 @@ interface Options {
   readonly scale?: number;
   readonly verbose?: boolean;
   readonly cached?: boolean;
+  readonly files?: boolean;
   readonly wild?: boolean;
   readonly only?: readonly FaultKind[];
   readonly history?: string;
@@ -94,6 +95,7 @@ const program = new Command("simulate")
   .option("--trace", "print a trace of the run")
   .option("--calm", "no faults")
   .option("--cached", "no cache misses in the combined workload")
+  .option("--files", "copy replicas as files, as stores on RocksDB do")
   .option("--wild", "drive the planner with erratic load forecasts")
   .option("--only <kinds>", "inject only these of the seed's faults", listOf(allFaults))
   .option("--combined", "run the combined workload and check it against the reference model")
@@ -147,6 +149,7 @@ async function runShare(options: Options, [from, to]: readonly [number, number],
       tell,
       calm,
       cached: options.cached,
+      files: options.files,
       only,
       mutant,
       wild,
@@ -175,6 +178,7 @@ async function minimise(options: Options): Promise<void> {
       only,
       mutant,
       cached: options.cached,
+      files: options.files,
       wild,
       features: enabled,
     });

@@ -50,6 +50,8 @@ export interface RunOptions {
   readonly calm?: boolean;
   /** The combined workload has no cache misses. */
   readonly cached?: boolean | undefined;
+  /** Copies replicas as files where they can. */
+  readonly files?: boolean | undefined;
   readonly only?: readonly FaultKind[] | undefined;
   /** Drives the planner with erratic load forecasts. */
   readonly wild?: boolean | undefined;
@@ -63,6 +65,8 @@ export interface RunReport {
   readonly hash: string;
   readonly verdicts: readonly CheckResult[];
   readonly events: number;
+  /** The copies whose rows arrived as files. */
+  readonly fileCopies: number;
   readonly cache?: CacheCounts;
   readonly operations: number;
   readonly acknowledged: number;
@@ -254,6 +258,7 @@ export function commonReport(
     seed: options.seed,
     hash: world.options.trace.hash,
     events: world.clock.steps,
+    fileCopies: world.files.attached,
     faults: Object.fromEntries(faults.counts),
     reshaped: { ...Object.fromEntries(faults.reshaped), "log move": world.log.counts.logMoves },
     turnedAway: faults.turnedAway,
@@ -276,11 +281,12 @@ export function settle(world: World, views: () => readonly ClusterView[], within
   }
 }
 
-function flagsOf({ seconds, nodes, calm, cached, only, wild, features }: RunOptions): string {
+function flagsOf({ seconds, nodes, calm, cached, files, only, wild, features }: RunOptions): string {
   const flags = [`--seconds ${seconds}`, `--nodes ${nodes}`];
   if (features !== undefined) flags.push(`--combined --features ${features.join(",")}`);
   if (calm === true) flags.push("--calm");
   if (cached === true) flags.push("--cached");
+  if (files === true) flags.push("--files");
   if (wild === true) flags.push("--wild");
   if (only !== undefined) flags.push(`--only ${only.join(",")}`);
   return flags.join(" ");
@@ -299,7 +305,7 @@ const sharings: readonly Sharing[] = [
   { burstRecords: 2, anchorMessages: 256 },
 ];
 
-export function shapeOf({ nodes, wild }: RunOptions, draw: number, { copy }: Profile): Shape {
+export function shapeOf({ nodes, wild, files }: RunOptions, draw: number, { copy }: Profile): Shape {
   return {
     nodes,
     routers: 2,
@@ -308,6 +314,7 @@ export function shapeOf({ nodes, wild }: RunOptions, draw: number, { copy }: Pro
     logGroups: 2,
     timing: defaultTiming,
     copyBounds: copy,
+    movesFiles: files,
     sharing: sharings[Math.floor(draw * 1000) % sharings.length] ?? defaultSharing,
     snapshotEvery: 12,
     logRetainBytes: 24 * 1024,

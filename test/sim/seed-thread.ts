@@ -14,6 +14,7 @@ export interface SeedJob {
   readonly mutant?: string | undefined;
   readonly combined?: boolean;
   readonly cached?: boolean;
+  readonly files?: boolean;
   readonly wild?: boolean;
 }
 

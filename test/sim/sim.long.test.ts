@@ -29,6 +29,17 @@ describe("simulation of many seeds", function () {
     );
   });
 
+  it("passes with copies as files, with both workloads", async () => {
+    for (const combined of [false, true]) {
+      const seeds = Array.from({ length: 8 }, (_, at) => at + 1);
+      const reports = await Promise.all(
+        seeds.map((seed) => run({ seed, seconds: 12, nodes: 5, files: true, combined })),
+      );
+      reports.forEach(mustPass);
+      assert.ok(reports.some(({ fileCopies }) => fileCopies > 0));
+    }
+  });
+
   it("runs the same for the same seed", async () => {
     const [one, two, other] = await Promise.all([11, 11, 12].map((seed) => run({ seed, seconds: 8, nodes: 5 })));
     assert.ok(one !== undefined && one.events > 1000, "too little happened to judge");

@@ -4,11 +4,15 @@
 // - Range digests change with each commit, and each flush runs one of their background scans.
 
 import { deflateRawSync, inflateRawSync } from "node:zlib";
+import { emptyBytes, readUnsigned } from "../../src/base/kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../../src/base/kernel/effect.js";
 import { allRows, DigestBuckets } from "../../src/data/fragment/digest-buckets.js";
-import { isRowKey } from "../../src/data/fragment/layout.js";
+import { indexesRange, indexKey, indexPrefixBytes, isRowKey, rowKey } from "../../src/data/fragment/layout.js";
+import { contains } from "../../src/data/fragment/range.js";
 import { bucketRange } from "../../src/data/fragment/range-digests.js";
 import type { Compression, Space, Store, StoreEntry, StoreIncident } from "../../src/data/fragment/store.js";
+import { positionStartAfter } from "../../src/data/indexes/entries.js";
+import type { PositionRange } from "../../src/data/table/table.js";
 import { testHash } from "../hash.js";
 
 interface Undo {
@@ -81,6 +85,42 @@ export class SimStore implements Store {
     return this.incidents.splice(0);
   }
 
+  /** The number of fields of each index, by the beginning of its keys. */
+  private readonly indexFields = new Map<string, number>();
+  /** If set, the store gives and takes files, and reads only the index entries of the rows that are asked for. */
+  hasFiles?: (rows: StoreClear) => boolean;
+
+  declareIndex(prefix: number, index: number, fieldCount: number): void {
+    this.indexFields.set(spell(indexKey(prefix, index, emptyBytes, emptyBytes)), fieldCount);
+  }
+
+  /** Undefined for a key that is not an entry of a known index. */
+  private positionOfEntry(key: Uint8Array): Uint8Array | undefined {
+    const fields = this.indexFields.get(spell(key.subarray(0, indexPrefixBytes)));
+    return fields === undefined ? undefined : key.subarray(positionStartAfter(fields, key));
+  }
+
+  private entriesOfRows({ from, to }: StoreClear): StoreEntry[] {
+    const prefix = readUnsigned(from, 1, 4);
+    const entries = indexesRange(prefix);
+    return [...this.bareRange(entries.from, entries.to, false)].filter(({ key }) => {
+      const position = this.positionOfEntry(key);
+      const row = position && spell(rowKey(prefix, position));
+      return row !== undefined && row >= spell(from) && row < spell(to);
+    });
+  }
+
+  /** These rows and their index entries. Undefined if any is damaged, which the destination would notice. */
+  checkpoint(rows: StoreClear): StoreEntry[] | undefined {
+    const entries = [...this.bareRange(rows.from, rows.to, false), ...this.entriesOfRows(rows)];
+    return entries.some(({ key }) => this.damage.has(spell(key))) ? undefined : entries;
+  }
+
+  /** The writes that replace the entries of these rows by those of a checkpoint, and add its rows. */
+  attachmentWrites(rows: StoreClear, checkpoint: readonly StoreEntry[]): StoreWrite[] {
+    return [...this.entriesOfRows(rows).map(({ key }) => ({ key, value: undefined })), ...checkpoint];
+  }
+
   get size(): number {
     return this.values.size;
   }
@@ -96,8 +136,10 @@ export class SimStore implements Store {
     return this.values.get(name);
   }
 
-  *range(from: Uint8Array, to: Uint8Array, reverse: boolean): Iterable<StoreEntry> {
+  *range(from: Uint8Array, to: Uint8Array, reverse: boolean, rows?: PositionRange): Iterable<StoreEntry> {
     for (const entry of this.bareRange(from, to, reverse)) {
+      const position = rows && this.hasFiles && this.positionOfEntry(entry.key);
+      if (rows && position && !contains(rows, position)) continue;
       if (this.damage.size > 0 && this.damage.has(spell(entry.key))) this.stumble();
       yield entry;
     }

@@ -13,6 +13,7 @@ import type { Cast, Shape } from "./cast.js";
 import { Clock, HostClock } from "./clock.js";
 import { ComputePool, calmCompute } from "./compute.js";
 import { mountDisk } from "./disk.js";
+import { SimFiles } from "./files.js";
 import { calmHost, Host, type HostConditions } from "./host.js";
 import { LogServer } from "./log.js";
 import { Network } from "./network.js";
@@ -66,6 +67,7 @@ export class World {
   readonly network: Network;
   readonly log: LogServer;
   readonly compute: ComputePool;
+  readonly files = new SimFiles();
   readonly seats: Seat[] = [];
   readonly random: Random;
   readonly thrown: string[] = [];
@@ -234,13 +236,15 @@ export class World {
     if (cache === undefined) return store;
     const random = this.random.fork(`cache ${host.incarnation}`);
     host.cache = new SimCache(store, cache, () => this.clock.nowMs, random, this.cacheCounts, store.bare);
-    const { diskSpace }: Store = store;
+    const { diskSpace, hasFiles }: Store = store;
     const unmeasured = { cachedReads: 0, diskReads: 0, readWaitMs: 0, readBusyMs: 0, backgroundReads: 0 };
     return {
       ...host.cache.reads,
       compression: simCompression,
       digests: store.digests,
       ...(diskSpace && { diskSpace }),
+      ...(hasFiles && { hasFiles }),
+      declareIndex: (prefix, index, fieldCount) => store.declareIndex(prefix, index, fieldCount),
       freeBytes: () => store.freeBytes(),
       space: () => store.space(),
       takeIncidents: () => store.takeIncidents(),
@@ -265,7 +269,7 @@ export class World {
         kind,
         zone: `z${(index % 3) + 1}`,
         clock: new HostClock(this.clock, random.next() * 1e6, rate),
-        store: kind === "node" ? new SimStore(`disk-${name}-${random.hex(4)}`) : undefined,
+        store: kind === "node" ? this.storeFor(`disk-${name}-${random.hex(4)}`) : undefined,
         host: undefined,
         starts: 0,
         oldDisk: undefined,
@@ -283,6 +287,7 @@ export class World {
       network: this.network,
       log: this.log,
       compute: this.compute,
+      files: this.files,
       appendTimeoutMs: shape.timing.appendTimeoutMs,
       readTimeoutMs: shape.timing.askTimeoutMs,
       diskFull: () => {
@@ -312,6 +317,12 @@ export class World {
       this.random.fork(incarnation),
       this.tapsOf(seat.name),
     );
+  }
+
+  private storeFor(id: string): SimStore {
+    const store = new SimStore(id);
+    if (this.options.shape.movesFiles === true) store.hasFiles = () => true;
+    return store;
   }
 
   tapsOf(host: string): Taps {

@@ -9,6 +9,7 @@
 // - Chunks must be contiguous. A retried chunk may end elsewhere, in which case the next one is requested again.
 // - The number of chunks that are applied but not on disk is bounded.
 // - The fragment's timestamp is copied too: a merge needs it, and the stored request ids may not contain it.
+// - The rows may arrive as files instead (`files.ts`).
 // - Rows that the store already has are compared instead of transferred, one chunk at a time (`delta.ts`).
 //   This includes those of a copy that restarts, so it then transfers only what has changed.
 
@@ -43,6 +44,7 @@ import {
   startHistory,
   takeHistory,
 } from "./delta.js";
+import { endFetch, fetchMore, onFetchAnswer, startFetch } from "./files.js";
 import { empty, emptyExceptRows, emptyFor } from "./range.js";
 import { $copies, type CopyRun, type HistoryFetch, type TransferStep, type WithCopies } from "./state.js";
 import { armLoopLag, copyFailed, isDiskSpaceLow, loopLagOf } from "./strain.js";
@@ -75,6 +77,7 @@ export function startCopy(state: WithCopies, source: NodeId): Effects {
     delta: startDelta(state),
     isSuspect: false,
     history: undefined,
+    files: undefined,
     unwritten: undefined,
   };
   state[$copies].copy = copy;
@@ -88,6 +91,7 @@ export function startCopy(state: WithCopies, source: NodeId): Effects {
 
 /** Requests chunks until the window is full or the rate limit is reached. */
 function askMore(state: WithCopies, copy: CopyRun): Effects {
+  if (copy.files !== undefined) return fetchMore(state, copy, copy.files);
   const effects: Effect[] = [...armLoopLag(state)];
   if (copy.unwritten?.isDue === true) return [...effects, wake("copy", awaitsDisk(copy) ? diskCheckMs : 0)];
   for (;;) {
@@ -155,8 +159,9 @@ export function onCopyDurable(state: WithCopies, copy: CopyRun): TransferStep {
   durable.lateMs = tookMs - durable.minLatencyMs;
   durable.ticket = 0;
   durable.taken = durable.reaches;
+  const ended = durable.taken === copy.taken ? endFetch(state, copy) : [];
   const commit = durable.taken < copy.taken ? [asked(state, copy, { kind: "commit", writes: [] })] : [];
-  return { kind: "more", effects: [...commit, ...askMore(state, copy)] };
+  return { kind: "more", effects: [...ended, ...commit, ...askMore(state, copy)] };
 }
 
 function progress(state: WithCopies, copy: CopyRun, commit: Commit): Effect {
@@ -202,6 +207,12 @@ export function onCopyAnswer(
   context: Context,
 ): TransferStep {
   if (copy.history?.ticket === ticket) return onHistoryAnswer(state, copy, copy.history, outcome);
+  if (copy.files?.ticket === ticket) {
+    if (isDiskSpaceLow(state)) return giveUp(state);
+    const effect = onFetchAnswer(state, copy, copy.files, outcome) ?? [];
+    const effects = "writes" in effect ? [progress(state, copy, effect)] : [effect].flat();
+    return { kind: "more", effects: [...effects, ...askMore(state, copy)] };
+  }
   const flight = copy.flights.get(ticket);
   if (flight === undefined) return { kind: "more", effects: [] };
   const { chunk: number, chargedBytes, askedAtMs } = flight;
@@ -259,6 +270,7 @@ function arrive(state: WithCopies, copy: CopyRun, chunk: CopyChunk, context: Con
   adjustFloor(copy.pace, { isUrgent, isOffLoop, diskLateMs: copy.durable.lateMs });
   adjustCopyRate(copy.pace, Math.max(chunk.lateMs, loopLagOf(state), diskLagOf(copy)), context.nowMs);
   copy.pace.neededBytesPerS = neededBytesPerS(state, copy.delta?.changes ? copy.totalBytes : chunk.bytes, context);
+  if (chunk.chunk === 0) startFetch(state, copy, chunk, context);
   return applyArrived(state, copy, []);
 }
 

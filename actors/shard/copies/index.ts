@@ -79,11 +79,11 @@ const pullsRules: Rules<WithCopies, Pulls> = {
 /** Serves the destination of a transfer. */
 export function onTransferRequest(
   state: WithCopies,
-  request: Extract<PeerRequest, { kind: "copy" | "history" | "window" | "pull" }>,
+  request: Extract<PeerRequest, { kind: "copy" | "history" | "files" | "window" | "pull" }>,
   from: ReplyTo,
   context: Context,
 ): Effects {
-  if (request.kind === "copy" || request.kind === "history") return onCopyRequest(state, request, from);
+  if (request.kind !== "window" && request.kind !== "pull") return onCopyRequest(state, request, from);
   return afterLoad(state, sourcePlan(state, request), forReplication, context, () =>
     request.kind === "window" ? onWindowRequest(state, request, from) : onPullRequest(state, request, from),
   );

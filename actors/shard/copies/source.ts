@@ -16,6 +16,7 @@ import {
   type StoreSpan,
   type WorldMessage,
 } from "../../../src/base/kernel/effect.js";
+import { fault } from "../../../src/base/kernel/fault.js";
 import { chunkPlan, readChunkAt } from "../../../src/data/fragment/chunk-reader.js";
 import { isCompleteReplica } from "../../../src/data/fragment/replica.js";
 import { indexingSteps } from "../../../src/data/indexes/entries.js";
@@ -25,6 +26,7 @@ import { replicaIncomplete } from "../core/answer.js";
 import { inBackground, startLoad } from "../core/loading.js";
 import { indexesOf } from "../core/shard.js";
 import { shardTuning } from "../tuning.js";
+import { mayOfferFiles, offerFiles } from "./files.js";
 import {
   armReadAhead,
   expireReadAhead,
@@ -46,14 +48,17 @@ import {
 import { armLoopLag, loopLagOf } from "./strain.js";
 
 const { maxSessions, maxStartCursors, maxWaiting } = shardTuning.copySources;
+const noFiles = fault("UNAVAILABLE", "the replica has no files to offer");
 
 export function onCopyRequest(
   state: WithCopies,
-  request: Extract<PeerRequest, { kind: "copy" | "history" }>,
+  request: Extract<PeerRequest, { kind: "copy" | "history" | "files" }>,
   from: ReplyTo,
 ): Effects {
   if (request.kind === "history") return onHistoryRequest(state, request.upTo, from);
   if (!isSource(state)) return [reply(from, { fault: replicaIncomplete(state) })];
+  if (request.kind === "files")
+    return mayOfferFiles(state) ? offerFiles(state, request.name, from) : [reply(from, { fault: noFiles })];
   const session = copySessionFor(state, request);
   // The destination has long given up the older requests.
   if (session.waiting.length > maxWaiting) session.waiting.splice(1, 1);
@@ -146,8 +151,9 @@ function answerWith(
   }
   const isOffLoop = suitsWorker(state, request) && state.wiring.load.hasWholeCore;
   const load = { lateMs: loopLagOf(state), isOffLoop, hasHeadroom: state.wiring.load.hasHeadroom };
+  const files = chunk === 0 && mayOfferFiles(state) ? { hasFiles: true } : {};
   const end = { nextCursor: nextCursor ?? emptyBytes, done: nextCursor === null };
-  return { chunk: { fragment, chunk, block, cursor, ...end, ...origin, ...load, digest } };
+  return { chunk: { fragment, chunk, block, cursor, ...end, ...origin, ...load, ...files, digest } };
 }
 
 function isSource({ replica, [$copies]: { copy } }: WithCopies): boolean {

@@ -1,6 +1,6 @@
 // State of transfers between replicas: full copies, and the setup and row fetches of copy-on-write moves.
 
-import type { CopyChunk, PeerRequest, PullRange, WindowSlice } from "../../../src/api/protocol/peer.js";
+import type { CopyChunk, FileOffer, PeerRequest, PullRange, WindowSlice } from "../../../src/api/protocol/peer.js";
 import type { Bytes } from "../../../src/base/kernel/bytes.js";
 import type { Effects, ReplyTo, Ticket } from "../../../src/base/kernel/effect.js";
 import type { Fault } from "../../../src/base/kernel/fault.js";
@@ -112,8 +112,21 @@ export interface CopyRun extends Assembly {
   isSuspect: boolean;
   /** No chunk is requested while this is set. */
   history: HistoryFetch | undefined;
+  /** No chunk is requested while this is set either. */
+  files: FileFetch | undefined;
   /** Index entries of applied chunks. No chunk is applied while they are due. */
   unwritten: { readonly entries: KeySorter; isDue: boolean } | undefined;
+}
+
+export interface FileFetch {
+  readonly name: string;
+  /** Of the outstanding request or slice, or 0. */
+  ticket: Ticket;
+  offer: FileOffer | undefined;
+  /** The earliest time for the next slice. */
+  dueMs: number;
+  /** The commit that adds the files has been issued. */
+  isAttached: boolean;
 }
 
 export interface HistoryFetch {

@@ -104,7 +104,7 @@ export function storeForBatch(state: WithIndexes): Store {
     read.set(byteText(key), value);
     return value;
   };
-  return { get, range: (from, to, reverse) => store.range(from, to, reverse) };
+  return { get, range: (from, to, reverse, rows) => store.range(from, to, reverse, rows) };
 }
 
 /** Starts building new indexes and removes dropped ones. */

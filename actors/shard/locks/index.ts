@@ -111,6 +111,15 @@ export function noteLocks(state: WithLocks, writes: readonly StoreWrite[]): Stor
   return noted;
 }
 
+/** Like `noteLocks`, for the lock entries among rows that arrive as files. */
+export function adoptLocks(
+  state: WithLocks,
+  entries: readonly Pick<LockedRow, "at" | "isHeld" | "writes">[],
+): StoreWrite[] {
+  for (const entry of entries) add(state, entry.at, entry);
+  return entries.map(({ at }) => ({ key: lockIndexKey(state.replica.prefix, at), value: emptyBytes }));
+}
+
 function add(state: WithLocks, at: Position, { isHeld, writes }: ReturnType<typeof lockModeOf>): void {
   remove(state, at);
   const { [$locks]: locks } = state;

@@ -94,7 +94,7 @@ export function* indexedPlan(
   const limit = positionsPerSlice(state, wanted);
   const gathers = mustGather(indexed, part);
   const isParked = parkedFilter(state);
-  const ranges = gathers ? lookups.flatMap((lookup) => rangeSpans(prefix, lookup, isParked !== undefined)) : [];
+  const ranges = gathers ? lookups.flatMap((lookup) => rangeSpans(prefix, lookup, part, isParked !== undefined)) : [];
   yield [...ranges, ...exactSpans(prefix, lookups, part, reverse, limit)];
   const gathered = gathers ? gatherSpans(store, prefix, lookups, part, isParked) : indexed.gathered;
   const found = gathered && nextPositions(store, prefix, lookups, gathered, part, reverse, limit);

@@ -64,7 +64,7 @@ function startSearch(state: WithReads, op: ScanOp, order: Order): IndexSearch | 
   const pending = new Map<string, Position>();
   for (const { row } of lockEntries(state).values())
     if (contains(op, row) && lockedFor(state, row, op.read)) pending.set(byteText(row), row);
-  const walk = new OrderWalk(state.wiring.store, state.replica.prefix, plan, op.reverse, order.after);
+  const walk = new OrderWalk(state.wiring.store, state.replica.prefix, plan, op.reverse, order.after, op);
   return { walk, pending, sweptRows: 0, end: undefined };
 }
 

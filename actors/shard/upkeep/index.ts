@@ -19,7 +19,7 @@ import { restartTtlScan } from "./ttl.js";
 export { countFlight, type GrowthGuard, growthGuard, usageJob } from "./quota-usage.js";
 export { correctCounts, recountChanges, recountJob } from "./recount.js";
 export type { WithUpkeep } from "./state.js";
-export { expiryJob, hasExpiredRows, takeExpired, trackTtlAndLocks } from "./ttl.js";
+export { expiryJob, hasExpiredRows, takeExpired, trackExpiry, trackTtlAndLocks } from "./ttl.js";
 
 export const upkeepOwner = {
   create: () => ({ [$ttl]: createTtlScan(), [$counts]: createCounts() }),

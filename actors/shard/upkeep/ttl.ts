@@ -40,7 +40,7 @@ export function trackTtlAndLocks(state: WithUpkeep, writes: readonly StoreWrite[
   return locks ? [...noted, ...noteLocks(state, writes)] : noted;
 }
 
-function trackExpiry({ [$ttl]: ttl, replica }: WithUpkeep, earliestMs: number): StoreWrite[] {
+export function trackExpiry({ [$ttl]: ttl, replica }: WithUpkeep, earliestMs: number): StoreWrite[] {
   ttl.dueMs = Math.min(ttl.dueMs, earliestMs);
   ttl.aheadMs = Math.min(ttl.aheadMs, earliestMs);
   if (ttl.isMarked) return [];

@@ -2,7 +2,9 @@
 
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { fail, type Result } from "../../../src/base/kernel/fault.js";
+import { isFields } from "../../../src/base/kernel/fields.js";
 import type { Hash } from "../../../src/base/kernel/hash.js";
+import type { Store } from "../../../src/data/fragment/store.js";
 import { loadHash } from "../../platform/hash.js";
 import { jobs, storeJobs } from "./jobs.js";
 import { type StoreToRead, withStoreSnapshot } from "./store-reader.js";
@@ -38,7 +40,9 @@ async function run({ job, input, store }: Task): Promise<Result<unknown>> {
     if (store === undefined) return (await jobNamed(jobs, job)?.(input, hashing)) ?? unknownJob(job);
     const work = jobNamed(storeJobs, job);
     if (work === undefined) return unknownJob(job);
-    return await withStoreSnapshot(store, (rows, stopped) => work.run(input, hashing, rows, stopped), work.purpose);
+    const fragment = isFields(input) && typeof input.fragment === "number" ? input.fragment : 0;
+    const read = (rows: Store, stopped: () => boolean) => work.run(input, hashing, rows, stopped);
+    return await withStoreSnapshot(store, fragment, read, work.purpose);
   } catch (error) {
     return fail("INTERNAL", `the job ${job} failed: ${error instanceof Error ? error.message : String(error)}`);
   }

@@ -1,4 +1,4 @@
-// Reads a node's LMDB from a worker thread, in one read transaction per job. The writer is notified once it is open.
+// Reads a node's store from a worker thread, in one snapshot per job. The writer is notified once it is open.
 // - Access is read-only, and the opening thread closes the environment: LMDB deadlocks if a thread exits while writing.
 
 import { join } from "node:path";
@@ -9,12 +9,15 @@ import type { Result } from "../../../src/base/kernel/fault.js";
 import type { Store } from "../../../src/data/fragment/store.js";
 import { Blocks } from "../../store/blocks.js";
 import { bufferOf } from "../../store/checksum.js";
-import { type Disk, lentEntry } from "../../store/disk.js";
+import { lentEntry } from "../../store/disk.js";
 import { freeSpaceOf } from "../../store/free-space.js";
 import { bookkeeping, unpackRedo } from "../../store/identity.js";
 import { IoBudget } from "../../store/io.js";
+import type { Layer } from "../../store/overlay.js";
 import { PageFile } from "../../store/page-file.js";
-import { getIn, rangeIn, walkIn } from "../../store/reads.js";
+import { getIn, rangeIn, type StoredKeys, walkIn } from "../../store/reads.js";
+import { usesRocksDb } from "../../store/rocksdb/folder.js";
+import type { ReplicaSnapshot } from "../../store/rocksdb/snapshot.js";
 import { RowCodec } from "../../store/row-codec.js";
 import type { Database } from "../../store/transactions.js";
 import { loadZstd, type Zstd } from "../../store/zstd.js";
@@ -38,10 +41,58 @@ export interface StoreToRead {
  */
 export type ReadPurpose = "compare" | "copy";
 
-export async function withStoreSnapshot(
+type SnapshotJob = (store: Store, stopped: () => boolean) => Result<unknown>;
+
+/** The job may read only the keys of this fragment's replica. */
+export function withStoreSnapshot(
+  store: StoreToRead,
+  fragment: number,
+  job: SnapshotJob,
+  purpose: ReadPurpose,
+): Promise<Result<unknown>> {
+  return usesRocksDb(store.dir) ? withRocksDb(store, fragment, job, purpose) : withLmdb(store, job, purpose);
+}
+
+async function withRocksDb(
   { dir, budget, port, stop, activity }: StoreToRead,
-  job: (store: Store, stopped: () => boolean) => Result<unknown>,
-  purpose: ReadPurpose = "compare",
+  fragment: number,
+  job: SnapshotJob,
+  purpose: ReadPurpose,
+): Promise<Result<unknown>> {
+  let snapshot: ReplicaSnapshot | undefined;
+  try {
+    const [{ openSnapshot }, zstd] = await Promise.all([import("../../store/rocksdb/snapshot.js"), loadZstd()]);
+    snapshot = openSnapshot(dir, fragment);
+    port.postMessage("opened");
+    const { keys, cleared } = snapshot;
+    const throttle = purpose === "compare" ? createThrottle(activity, stop) : undefined;
+    const charge = createCharge(new IoBudget(budget), stop);
+    const walk: StoredKeys["walk"] = (bounds, visit) =>
+      keys.walk(bounds, (entry, keyLength) => {
+        throttle?.();
+        charge(entry.length);
+        return visit(entry, keyLength);
+      });
+    return job(storeOf({ ...keys, walk }, [cleared], zstd), () => Atomics.load(stop, 0) !== 0);
+  } finally {
+    port.close();
+    snapshot?.close();
+  }
+}
+
+function storeOf(keys: StoredKeys, layers: readonly Layer[], compression: Zstd): Store {
+  return {
+    get: (key) => getIn(keys, layers, key),
+    range: (from, to, reverse) => rangeIn(keys, layers, from, to, reverse),
+    walk: (from, to, visit) => walkIn(keys, layers, { from, to }, visit),
+    compression,
+  };
+}
+
+async function withLmdb(
+  { dir, budget, port, stop, activity }: StoreToRead,
+  job: SnapshotJob,
+  purpose: ReadPurpose,
 ): Promise<Result<unknown>> {
   let db: Database | undefined;
   let transaction: Transaction | undefined;
@@ -61,13 +112,7 @@ export async function withStoreSnapshot(
     const throttle = purpose === "compare" ? createThrottle(activity, stop) : undefined;
     const disk = readerOf({ db, transaction, blocks, zstd, ahead, throttle, purpose });
     const layers = redo === undefined ? [] : [unpackRedo(redo)];
-    const store: Store = {
-      get: (key) => getIn(disk, layers, key),
-      range: (from, to, reverse) => rangeIn(disk, layers, from, to, reverse),
-      walk: (from, to, visit) => walkIn(disk, layers, { from, to }, visit),
-      compression: zstd,
-    };
-    return job(store, () => Atomics.load(stop, 0) !== 0);
+    return job(storeOf(disk, layers, zstd), () => Atomics.load(stop, 0) !== 0);
   } finally {
     port.close();
     transaction?.done();
@@ -86,15 +131,7 @@ interface Reading {
   readonly purpose: ReadPurpose;
 }
 
-function readerOf({
-  db,
-  transaction,
-  blocks,
-  zstd,
-  ahead,
-  throttle,
-  purpose,
-}: Reading): Pick<Disk, "get" | "range" | "walk"> {
+function readerOf({ db, transaction, blocks, zstd, ahead, throttle, purpose }: Reading): StoredKeys {
   const codec = new RowCodec(zstd, (key) => db.get(key, { transaction }));
   const spoiled = (bytes: Bytes): Buffer => {
     if (purpose === "copy") throw new Error("a stored value is damaged");
@@ -132,6 +169,19 @@ function createSpaceCheck(dir: string): () => void {
   const minBytes = freeBytes() / 2;
   return () => {
     if (freeBytes() < minBytes) throw new Error("half of the free disk space was used up while it read the store");
+  };
+}
+
+const chargedBytes = 512 * 1024;
+
+/** Returns a function to call with the size of each entry; it sleeps as the background budget requires. */
+function createCharge(budget: IoBudget, stop: Int32Array): (bytes: number) => void {
+  let uncharged = 0;
+  return (bytes) => {
+    uncharged += bytes;
+    if (uncharged < chargedBytes) return;
+    Atomics.wait(stop, 0, 0, budget.reserve(uncharged));
+    uncharged = 0;
   };
 }
 

@@ -86,6 +86,8 @@ const request = z.discriminatedUnion("kind", [
     /** The destination's key prefix. If it is present, the source may send sealed rows (`fragment/chunk.ts`). */
     prefix: whole.optional(),
   }),
+  /** Asks for the replica's files under a new name. Sent only to a source whose chunk had `hasFiles`. */
+  z.object({ kind: z.literal("files"), fragment: whole, name: z.string().regex(/^[0-9a-f]{16}$/) }),
   /** Requests a page of the table's change history that starts at a record of this fragment or of an ancestor. */
   z.object({
     kind: z.literal("history"),
@@ -179,10 +181,24 @@ const chunk = z.object({
   isOffLoop: z.boolean().optional(),
   /** The demand on the source is well below its capacity. */
   hasHeadroom: z.boolean().optional(),
+  /** The source could send its rows as files. */
+  hasFiles: z.boolean().optional(),
   /** XXH64 over the block. */
   digest: bytes,
 });
 export type CopyChunk = Immutable<z.output<typeof chunk>>;
+
+/** Describes the source's checkpoint, with what a destination otherwise derives from the rows. */
+const fileOffer = z.object({
+  lsn: whole,
+  hash: bytes,
+  shape,
+  /** The indexes that have all their entries in the files. */
+  indexes: z.array(whole),
+  locks: z.array(z.object({ at: bytes, isHeld: z.boolean(), writes: z.boolean() })),
+  mayExpire: z.boolean(),
+});
+export type FileOffer = Immutable<z.output<typeof fileOffer>>;
 
 const window = z.object({
   fragment: whole,
@@ -286,6 +302,7 @@ const found = z.union([
   z.object({ early: z.object({ fragment: whole, chunk: whole }) }),
   /** See `src/replication/tracking/summary.ts`. Empty if the node does not have the requested record. */
   z.object({ history: bytes }),
+  z.object({ files: fileOffer }),
   z.object({ window }),
   z.object({ pulled }),
   z.object({ digest }),

@@ -106,6 +106,17 @@ export interface StoreSpan extends StoreClear {
   readonly maxEntries: number;
   /** Counts the uncompressed values. */
   readonly maxBytes: number;
+  /** For index entries: only those of the rows at these positions are needed. */
+  readonly rows?: { readonly from: Uint8Array; readonly to: Uint8Array | undefined } | undefined;
+}
+
+/** The files are complete and verified once `bytes` has reached `totalBytes`. After a failure, they are deleted. */
+export type FetchProgress = { readonly bytes: number; readonly totalBytes: number } | { readonly failure: string };
+
+/** Files from another node, with all `rows` and their index entries. The commit that adds them must clear `rows`. */
+export interface ReceivedFiles {
+  readonly name: string;
+  readonly rows: StoreClear;
 }
 /** A read that an actor is about to make: one key, or a span. */
 export type StoreRead = Uint8Array | StoreSpan;
@@ -183,6 +194,18 @@ export type Effect =
       readonly ticket?: Ticket;
       /** The actor is waiting for this commit, so the flush should not be delayed for batching. */
       readonly soon?: boolean;
+      /** Unlike the writes, their rows may be visible only once the commit is durable. */
+      readonly files?: ReceivedFiles;
+    }
+  /** Lets another node fetch the files of these rows, as of this actor's commits so far. */
+  | { readonly kind: "offerFiles"; readonly name: string; readonly rows: StoreClear }
+  /** Fetches up to `maxBytes` more of the files that a node offers. Answer: `answered`, with a `FetchProgress`. */
+  | {
+      readonly kind: "fetchFiles";
+      readonly source: string;
+      readonly name: string;
+      readonly maxBytes: number;
+      readonly ticket: Ticket;
     }
   /**
    * Loads `reads` into the store's cache, concurrently and off the event loop. Answer: `prefetched`, even if a read

@@ -98,6 +98,8 @@ export const subjects = {
   exec: (node: NodeId) => `foreshard.node.${token(node)}.exec`,
   /** Node → node: positions, copies. */
   peer: (node: NodeId) => `foreshard.node.${token(node)}.peer`,
+  /** The files of replicas, which a node serves on a connection of its own. */
+  files: (node: NodeId) => `foreshard.node.${token(node)}.files`,
   /** The public service: `foreshard.query.<table>.<op>`. */
   query: (table: string, op: string) => `foreshard.query.${token(table)}.${token(op)}`,
   queries: "foreshard.query.*.*",

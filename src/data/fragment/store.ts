@@ -1,11 +1,13 @@
 // The interface through which actors read a node's store. Reads are synchronous; writes are `commit` effects.
 // - A read sees all commits of earlier steps, including those not yet on disk.
 // - A read is correct whether or not it is cached, but an uncached one blocks the host. Actors `prefetch` those first.
+// - Clearing a range of rows may also delete their index entries.
 // - Returned bytes are immutable, so they may be retained or sent in replies.
 // - Entries from `range` may share a buffer. Callers that retain only a few should copy them.
 
 import { type Bytes, joinBytes } from "../../base/kernel/bytes.js";
 import type { StoreClear, StoreRead, StoreSpan } from "../../base/kernel/effect.js";
+import type { PositionRange } from "../table/table.js";
 import type { StoreSpace } from "./store-space.js";
 
 export interface StoreEntry {
@@ -42,12 +44,15 @@ export interface DigestControl {
 
 export interface Store {
   get(key: Bytes): Bytes | undefined;
-  /** Lazily yields the entries with from <= key < to, in ascending or descending key order. */
-  range(from: Bytes, to: Bytes, reverse: boolean): Iterable<StoreEntry>;
+  /**
+   * Lazily yields the entries with from <= key < to, in ascending or descending key order. With `rows`, the store may
+   * leave out the index entries of other rows.
+   */
+  range(from: Bytes, to: Bytes, reverse: boolean, rows?: PositionRange): Iterable<StoreEntry>;
   /** Whether `read` would not wait for the disk. It never waits itself, and may answer false when it cannot tell. */
   isCached?(read: StoreRead): boolean;
   /** An optional faster forward scan that allocates no object per entry. */
-  walk?(from: Bytes, to: Bytes, visit: Visit): void;
+  walk?(from: Bytes, to: Bytes, visit: Visit, rows?: PositionRange): void;
   /** A forward scan in which a damaged value is empty. Other reads stop the node at such a value. */
   salvage?(from: Bytes, to: Bytes): Iterable<StoreEntry>;
   /** Free disk space, measured within the last few seconds. Absent if the store cannot measure it. */
@@ -61,6 +66,10 @@ export interface Store {
   setSpareReads?(perSecond: number): void;
   /** Called once no node can be downgraded to a release that cannot read compressed values. */
   allowCompression?(): void;
+  /** Must precede the first entry of an index, so that the store can keep each entry with its row. */
+  declareIndex?(prefix: number, index: number, fieldCount: number): void;
+  /** Whether these rows have files of their own. Absent if the store can neither give nor take files. */
+  hasFiles?(rows: StoreClear): boolean;
   /** Used for the chunks of copies. */
   readonly compression?: Compression;
   readonly digests?: DigestControl;
@@ -87,9 +96,9 @@ export function spanOf(
   return { from, to, reverse, maxEntries, maxBytes };
 }
 
-export function walk(store: Store, from: Bytes, to: Bytes, visit: Visit): void {
-  if (store.walk !== undefined) store.walk(from, to, visit);
-  else visitEach(store.range(from, to, false), visit);
+export function walk(store: Store, from: Bytes, to: Bytes, visit: Visit, rows?: PositionRange): void {
+  if (store.walk !== undefined) store.walk(from, to, visit, rows);
+  else visitEach(store.range(from, to, false, rows), visit);
 }
 
 export function salvage(store: Store, { from, to }: StoreClear): Iterable<StoreEntry> {

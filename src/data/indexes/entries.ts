@@ -132,8 +132,12 @@ function encodeEntries([first, ...others]: FieldValues): readonly Bytes[] {
 
 /** The offset of the row position in an index key. */
 export function positionStart({ fields }: IndexDef, key: Bytes): number {
+  return positionStartAfter(fields.length, key);
+}
+
+export function positionStartAfter(fieldCount: number, key: Bytes): number {
   let at = indexPrefixBytes;
   if (key[at] === anyValue[0]) return at + 1;
-  for (let field = 0; field < fields.length; field++) at = endOfValueKey(key, at);
+  for (let field = 0; field < fieldCount; field++) at = endOfValueKey(key, at);
   return at;
 }

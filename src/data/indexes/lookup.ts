@@ -6,7 +6,7 @@ import { type Bytes, compareBytes, emptyBytes, sameBytes } from "../../base/kern
 import type { StoreClear, StoreSpan } from "../../base/kernel/effect.js";
 import { indexKey } from "../fragment/layout.js";
 import { contains } from "../fragment/range.js";
-import { type Store, spanOf, walk } from "../fragment/store.js";
+import { type Store, spanOf, type Visit, walk } from "../fragment/store.js";
 import type { Position, PositionRange } from "../table/table.js";
 import { positionStart } from "./entries.js";
 import type { Lookup } from "./plan.js";
@@ -26,11 +26,17 @@ export function entryRange(prefix: number, index: number, values: Bytes, { from,
 }
 
 /** The entries that `gatherSpans` reads. */
-export function rangeSpans(prefix: number, { index, spans }: Lookup, hasParked = false): readonly StoreSpan[] {
+export function rangeSpans(
+  prefix: number,
+  { index, spans }: Lookup,
+  rows: PositionRange,
+  hasParked = false,
+): readonly StoreSpan[] {
   const keyOf = (values: Bytes): Bytes => indexKey(prefix, index.id, values, emptyBytes);
+  const maxEntries = maxGathered + (hasParked ? maxSkipped : 0);
   return spans
     .filter(({ from, to }) => compareBytes(from, to) < 0)
-    .map(({ from, to }) => spanOf({ from: keyOf(from), to: keyOf(to) }, maxGathered + (hasParked ? maxSkipped : 0)));
+    .map(({ from, to }) => ({ ...spanOf({ from: keyOf(from), to: keyOf(to) }, maxEntries), rows }));
 }
 
 /** The entries that `nextPositions` reads. */
@@ -46,7 +52,7 @@ export function exactSpans(
   );
   const each =
     ranges.length === 1 ? maxCount : Math.max(Math.min(8, maxCount), Math.ceil((maxCount * 2) / ranges.length));
-  return ranges.map((keys) => spanOf(keys, each, undefined, reverse));
+  return ranges.map((keys) => ({ ...spanOf(keys, each, undefined, reverse), rows: range }));
 }
 
 /** Collects the sorted row positions in `range` for range lookups. Returns undefined if there are too many. */
@@ -61,15 +67,16 @@ export function gatherSpans(
   let left = maxGathered;
   let skipped = 0;
   for (const lookup of lookups)
-    for (const { from, to } of rangeSpans(prefix, lookup)) {
-      walk(store, from, to, (entry, keyLength) => {
+    for (const { from, to } of rangeSpans(prefix, lookup, range)) {
+      const gather: Visit = (entry, keyLength) => {
         const key = entry.subarray(0, keyLength);
         const position = key.subarray(positionStart(lookup.index, key));
         const maySkip = isParked?.(position) === true;
         if (contains(range, position)) found.push(position.slice());
         else if (maySkip && ++skipped <= maxSkipped) return true;
         return --left > 0;
-      });
+      };
+      walk(store, from, to, gather, range);
       if (left <= 0) return undefined;
     }
   return inOrder(found);
@@ -101,7 +108,7 @@ export function nextPositions(
   for (const { from, to, maxEntries } of exactSpans(prefix, lookups, range, reverse, maxCount)) {
     let count = 0;
     const start = from.length - range.from.length;
-    for (const { key } of store.range(from, to, reverse)) {
+    for (const { key } of store.range(from, to, reverse, range)) {
       const position = key.subarray(start);
       found.push(position);
       if (++count < maxEntries) continue;

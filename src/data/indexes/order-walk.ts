@@ -9,10 +9,10 @@
 import { afterBytes, type Bytes, compareBytes, emptyBytes, joinBytes, sameBytes } from "../../base/kernel/bytes.js";
 import type { StoreSpan } from "../../base/kernel/effect.js";
 import { indexKey, indexPrefixBytes } from "../fragment/layout.js";
-import { isEmptyRange, type Store, spanOf } from "../fragment/store.js";
+import { type Store, spanOf } from "../fragment/store.js";
 import { endOfValues, startOfRows } from "../query/order.js";
 import type { Place } from "../query/query.js";
-import type { Position } from "../table/table.js";
+import type { Position, PositionRange } from "../table/table.js";
 import { positionStart } from "./entries.js";
 import { intersection, type OrderLevel, type OrderPlan } from "./order-plan.js";
 import { directed, noLaterValue } from "./sort-key.js";
@@ -64,6 +64,8 @@ export class OrderWalk {
     readonly plan: OrderPlan,
     private readonly descending: boolean,
     private readonly after: Place | undefined,
+    /** The entries of other rows may be visited too. */
+    private readonly rows?: PositionRange,
   ) {
     const values = this.runsOf({ level: plan.levels[0], depth: 0, prefix: plan.prefix }, emptyBytes);
     // A long list in a later field replaces all entries of a row by one that has no values.
@@ -89,9 +91,10 @@ export class OrderWalk {
 
   /** In stages, what `advance` reads first if it visits up to `maxEntries`, and what `mayLackValues` reads. */
   *nextSpans(maxEntries: number): Generator<readonly StoreSpan[]> {
+    const { rows } = this;
     const spansOf = (runs: readonly Run[]): StoreSpan[] =>
-      runs.filter(hasKeys).map((run) => spanOf(run, maxEntries, undefined, this.isReversed(run)));
-    yield [...spansOf(this.runs), ...this.valuelessKeys().map((keys) => spanOf(keys, 1))];
+      runs.filter(hasKeys).map((run) => ({ ...spanOf(run, maxEntries, undefined, this.isReversed(run)), rows }));
+    yield [...spansOf(this.runs), ...this.valuelessKeys().map((keys) => ({ ...spanOf(keys, 1), rows }))];
     for (let run = this.runs.find((one) => this.branches(one)); run !== undefined; ) {
       const inner = this.branch(run)?.inner ?? [];
       yield spansOf(inner);
@@ -123,13 +126,16 @@ export class OrderWalk {
   mayLackValues(): boolean {
     const { levels, fixedFields } = this.plan;
     if (fixedFields === 0) return !levels[0].requiresValue;
-    return this.valuelessKeys().some((keys) => !isEmptyRange(this.store, keys));
+    return this.valuelessKeys().some(({ from, to }) => {
+      const [first] = this.store.range(from, to, false, this.rows);
+      return first !== undefined;
+    });
   }
 
   /** Reads the first run. Returns false if `visit` has stopped it. */
   private read(run: Run, visit: (position: Position) => boolean): boolean {
     const reversed = this.isReversed(run);
-    for (const { key } of hasKeys(run) ? this.store.range(run.from, run.to, reversed) : []) {
+    for (const { key } of hasKeys(run) ? this.store.range(run.from, run.to, reversed, this.rows) : []) {
       this.entries++;
       this.last = { run, key };
       if (visit(key.subarray(positionStart(this.plan.index, key)))) continue;
@@ -148,7 +154,7 @@ export class OrderWalk {
   private branch(run: Run): { readonly inner: readonly Run[]; readonly rest: Run } | undefined {
     const { by } = run;
     const reversed = this.isReversed(run);
-    const [first] = this.store.range(run.from, run.to, reversed);
+    const [first] = this.store.range(run.from, run.to, reversed, this.rows);
     const next = by && this.plan.levels[by.depth + 1];
     if (by === undefined || next === undefined || first === undefined) return undefined;
     const { value } = valueIn(first.key, by);

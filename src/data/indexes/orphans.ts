@@ -13,7 +13,7 @@ import {
   rowKey,
   rowRange,
 } from "../fragment/layout.js";
-import { coalesce, rangeAround } from "../fragment/range.js";
+import { coalesce, overlapsAny, rangeAround } from "../fragment/range.js";
 import { isEmptyRange, type ReadPlan, type Store, salvage, spanOf, walk } from "../fragment/store.js";
 import { Budget } from "../query/budget.js";
 import type { IndexDef, PositionRange } from "../table/table.js";
@@ -43,6 +43,10 @@ export function orphanWrites(store: Store, prefix: number, ranges: readonly Posi
     return { key, value: isWider ? known : to };
   });
   return [{ key: hasOrphansKey(prefix), value: Uint8Array.from(flag, (byte) => byte + 1) }, ...listed];
+}
+
+export function mayHaveOrphans(store: Store, prefix: number, range: PositionRange): boolean {
+  return overlapsAny(clearedRanges(store, prefix), range);
 }
 
 function listStart(prefix: number): Bytes {

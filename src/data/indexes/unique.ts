@@ -76,7 +76,7 @@ export function createUniqueCheck(
   function* namedBy(def: IndexDef, values: Bytes, scope: PositionRange): Generator<Position> {
     for (const other of noted.get(nameOf(def, values)) ?? []) if (contains(scope, other)) yield other;
     const { from, to } = entryRange(prefix, def.id, values, scope);
-    for (const { key } of store.range(from, to, false)) yield key.subarray(indexPrefixBytes + values.length);
+    for (const { key } of store.range(from, to, false, scope)) yield key.subarray(indexPrefixBytes + values.length);
   }
 
   function live(stored: Bytes | undefined, budget?: Budget): Document | undefined {
@@ -100,7 +100,7 @@ export function createUniqueCheck(
       if (!isComplete(fields) || entryValues(index, own)[0] === anyValue) return [];
       const scope = scopeOf(index, table, position);
       return searchedValues(index, own, fields).map((values) => ({
-        span: spanOf(entryRange(prefix, index.id, values, scope), plannedEntries),
+        span: { ...spanOf(entryRange(prefix, index.id, values, scope), plannedEntries), rows: scope },
         positionAt: indexPrefixBytes + values.length,
       }));
     });
@@ -114,7 +114,7 @@ export function createUniqueCheck(
       for (const { span, positionAt } of searches) {
         const last = Math.min(plannedRows, keys.length + plannedEntries);
         if (keys.length === last) break;
-        for (const { key } of store.range(span.from, span.to, false))
+        for (const { key } of store.range(span.from, span.to, false, span.rows))
           if (keys.push(rowKey(prefix, key.subarray(positionAt))) >= last) break;
       }
       yield keys;

@@ -76,7 +76,7 @@ export function contentsOf(store: Store): string[] {
 export async function asJob<T>(dir: string, read: (store: Store) => T, budget = IoBudget.of()): Promise<T> {
   const flag = new Int32Array(new SharedArrayBuffer(4));
   const store = { dir, budget: budget.cells, port: new MessageChannel().port1, stop: flag, activity: flag };
-  return must(await withStoreSnapshot(store, (rows) => ok(read(rows)))) as T;
+  return must(await withStoreSnapshot(store, 0, (rows) => ok(read(rows)), "compare")) as T;
 }
 
 export function assertHolds({ store }: NodeStore, rows: readonly StoreWrite[]): void {

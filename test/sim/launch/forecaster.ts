@@ -37,6 +37,7 @@ export function startForecaster(world: World, sampleIntervalMs: number, hash: Ha
   storeSamples(world);
   const parts: HostParts = {
     ...{ clock, network, log, compute, appendTimeoutMs: timing.appendTimeoutMs, readTimeoutMs: timing.askTimeoutMs },
+    files: world.files,
     diskFull: () => false,
     say: (line) => options.trace.say(clock.nowMs, line),
     violated: (line) => void world.thrown.push(line),

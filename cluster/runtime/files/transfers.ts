@@ -1,0 +1,55 @@
+// Performs the effects that move a replica's files between nodes. The work is done by a thread with its own connection
+// to NATS (`transfer-thread.ts`), which starts with the first transfer.
+
+import type { Effect, FetchProgress } from "../../../src/base/kernel/effect.js";
+import type { NodeStore, StoreFiles } from "../../store/node-store.js";
+import { ModuleThreads } from "../../store/threads.js";
+import type { NatsAddress } from "../nats-address.js";
+import { offeredName } from "./protocol.js";
+import type * as transferThread from "./transfer-thread.js";
+
+export interface TransferHost {
+  readonly node: string;
+  readonly address: NatsAddress;
+}
+
+export class FileTransfers {
+  private readonly thread = new ModuleThreads<typeof transferThread>(new URL("./transfer-thread.js", import.meta.url));
+  private readonly setup: transferThread.Setup;
+
+  constructor(
+    private readonly store: NodeStore,
+    private readonly files: StoreFiles,
+    { node, address }: TransferHost,
+  ) {
+    this.setup = { node, address, dir: files.transfersDir, budget: files.budget };
+  }
+
+  /** The destination learns of any failure when it fetches. */
+  offer({ name, rows }: Extract<Effect, { kind: "offerFiles" }>): void {
+    const tell = (state: transferThread.OfferState) => this.thread.call("offer", { setup: this.setup, name, state });
+    tell("pending").catch(() => undefined);
+    this.store.snapshot((snapshot) => {
+      const made = "code" in snapshot ? undefined : this.files.checkpoint(rows, offeredName(name));
+      if (!("code" in snapshot)) snapshot.release();
+      Promise.resolve(made)
+        .then((result) => tell(result?.ok === true ? "ready" : "failed"))
+        .catch(() => undefined);
+    });
+  }
+
+  fetch({ source, name, maxBytes }: Extract<Effect, { kind: "fetchFiles" }>): Promise<FetchProgress> {
+    return this.thread
+      .call("fetch", { setup: this.setup, source, name, maxBytes })
+      .catch((error: Error) => ({ failure: error.message }));
+  }
+
+  /** The store takes these files over, so they must not expire. */
+  keep(name: string): void {
+    this.thread.call("keep", name).catch(() => undefined);
+  }
+
+  close(): Promise<void> {
+    return this.thread.close();
+  }
+}

@@ -1,0 +1,53 @@
+// The changes that one record of the write log makes to each instance.
+
+import type { Bytes } from "../../../src/base/kernel/bytes.js";
+import { packMessage, unpackInPlace } from "../../../src/base/kernel/msgpack.js";
+import { type KeyRange, keyBytes, keyRangeOf } from "../overlay.js";
+import { Damage } from "./instance.js";
+
+/** The ranges are emptied first. A null value deletes its key. */
+export interface Change {
+  readonly erased: KeyRange[];
+  readonly keys: Bytes[];
+  readonly values: (Bytes | null)[];
+}
+
+export class Batch {
+  readonly changes = new Map<number, Change>();
+
+  changeOf(instance: number): Change {
+    const change = this.changes.get(instance) ?? { erased: [], keys: [], values: [] };
+    this.changes.set(instance, change);
+    return change;
+  }
+
+  put(instance: number, key: Bytes, value: Bytes | undefined): void {
+    const { keys, values } = this.changeOf(instance);
+    keys.push(key);
+    values.push(value ?? null);
+  }
+}
+
+/** `previous` is the last earlier record that changed the instance. */
+export interface LoggedChange extends Change {
+  readonly instance: number;
+  readonly previous: number;
+}
+
+type Packed = [instance: number, previous: number, erased: [Bytes, Bytes][], keys: Bytes[], values: (Bytes | null)[]];
+
+export function packChanges(changes: readonly LoggedChange[]): Bytes {
+  return packMessage(
+    changes.map(({ instance, previous, erased, keys, values }): Packed => {
+      return [instance, previous, erased.map(({ from, to }) => [keyBytes(from), keyBytes(to)]), keys, values];
+    }),
+  );
+}
+
+export function unpackChanges(payload: Bytes): LoggedChange[] {
+  const unpacked = unpackInPlace(payload);
+  if (!unpacked.ok) throw new Damage("a record of the write log cannot be decoded");
+  return (unpacked.value as Packed[]).map(([instance, previous, erased, keys, values]) => {
+    return { instance, previous, erased: erased.map(([from, to]) => keyRangeOf({ from, to })), keys, values };
+  });
+}

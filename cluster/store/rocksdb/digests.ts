@@ -1,0 +1,92 @@
+// Maintains the range digests of a store on RocksDB (`fragment/digest-buckets.ts`), on its writing thread.
+
+import { type Bytes, byteText } from "../../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../../src/base/kernel/effect.js";
+import type { Hash } from "../../../src/base/kernel/hash.js";
+import { allRows, DigestBuckets } from "../../../src/data/fragment/digest-buckets.js";
+import { rowKeyspace } from "../../../src/data/fragment/layout.js";
+import { bucketRange } from "../../../src/data/fragment/range-digests.js";
+import { bucketSize } from "../digests.js";
+import { type KeyRange, keyBytes, keyRangeOf, type Layer, subtract } from "../overlay.js";
+import type { InstanceKeys } from "./stored-keys.js";
+import { tuning } from "./tuning.js";
+
+/** `cleared` names the deleted ranges whose keys are still stored. */
+export class Digests {
+  readonly buckets: DigestBuckets;
+  /** False while the buckets in memory may differ from the stored ones. */
+  private isCurrent = false;
+
+  constructor(hash: Hash) {
+    this.buckets = new DigestBuckets(hash, bucketSize);
+  }
+
+  /** Reads the stored buckets, unless the last result of `update` or `scan` was logged. */
+  load(keys: InstanceKeys): void {
+    if (!this.isCurrent) this.buckets.load(keys.range(keyRangeOf(bucketRange(allRows)), {}));
+    this.isCurrent = true;
+  }
+
+  logged(): void {
+    this.isCurrent = true;
+  }
+
+  /** The writes to log with a batch. `attached` names rows that it adds as files. */
+  async update(
+    keys: InstanceKeys,
+    cleared: readonly KeyRange[],
+    { writes, clears }: Layer,
+    attached: KeyRange | undefined,
+  ): Promise<StoreWrite[]> {
+    const { buckets } = this;
+    this.load(keys);
+    this.isCurrent = false;
+    buckets.applyRequests();
+    if (!buckets.isActive) return [];
+    for (const range of clears) buckets.clear(boundsOf(range));
+    if (attached !== undefined) buckets.rebuild(boundsOf(attached));
+    buckets.applyRequests();
+    const deleted = [...cleared, ...clears].filter((range) => range.to > byteText(allRows.from));
+    const loadOld = (key: Bytes): Promise<Bytes | undefined> | Bytes | undefined => {
+      const text = deleted.length === 0 ? "" : byteText(key);
+      return deleted.some(({ from, to }) => from <= text && text < to) ? undefined : keys.holderOf(key).load(key);
+    };
+    const loading: Promise<void>[] = [];
+    for (let entry = 0; entry < writes.size; entry++) {
+      if (writes.firstByte(entry) !== rowKeyspace) continue;
+      const [key, value] = [writes.key(entry), writes.value(entry)];
+      const count = (old: Bytes | undefined): void => buckets.write(key, value, () => old);
+      const old = loadOld(key);
+      if (!(old instanceof Promise)) count(old);
+      else if (loading.push(old.then(count)) === tuning.oldValueLoads) await settled(loading.splice(0));
+    }
+    await settled(loading);
+    return buckets.takeWrites();
+  }
+
+  /** Computes one bucket. */
+  scan(keys: InstanceKeys, cleared: readonly KeyRange[]): { writes: StoreWrite[]; bytesRead: number } {
+    this.load(keys);
+    this.isCurrent = false;
+    const scan = this.buckets.nextScan();
+    let bytesRead = 0;
+    reading: for (const part of scan === undefined ? [] : subtract([keyRangeOf(scan.span)], cleared))
+      for (const row of keys.range(part, { isBulk: true })) {
+        if (!scan?.visit(row)) break reading;
+        bytesRead += row.value.length;
+      }
+    scan?.end();
+    this.buckets.applyRequests();
+    return { writes: this.buckets.takeWrites(), bytesRead };
+  }
+}
+
+function boundsOf({ from, to }: KeyRange): { readonly from: Bytes; readonly to: Bytes } {
+  return { from: keyBytes(from), to: keyBytes(to) };
+}
+
+/** Rejects only once none of them can change the buckets any more. */
+async function settled(loads: readonly Promise<void>[]): Promise<void> {
+  await Promise.allSettled(loads);
+  await Promise.all(loads);
+}

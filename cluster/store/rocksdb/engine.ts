@@ -1,0 +1,224 @@
+// The engine that keeps a store in RocksDB instances. The event loop only reads them; `writer.ts` changes them.
+// Reads switch to a new layout when the writing thread replies, and only then are the former instances deleted.
+
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Bytes, byteText, emptyBytes } from "../../../src/base/kernel/bytes.js";
+import type { ReceivedFiles, StoreClear } from "../../../src/base/kernel/effect.js";
+import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
+import { InvariantViolation } from "../../../src/base/kernel/invariant.js";
+import { indexKey } from "../../../src/data/fragment/layout.js";
+import type { Store, StoreEntry } from "../../../src/data/fragment/store.js";
+import type { PositionRange } from "../../../src/data/table/table.js";
+import { markDamage } from "../damage.js";
+import type { StoreContext } from "../disk.js";
+import { diskSpaceOf } from "../disk-space.js";
+import type { Engine, EngineHost } from "../engine.js";
+import { isOutOfSpace } from "../free-space.js";
+import { packRedo } from "../identity.js";
+import type { StoreFiles, StoreStats } from "../node-store.js";
+import { keyRangeOf, Layer } from "../overlay.js";
+import { ReadError } from "../page-reader.js";
+import { rangeIn, type StoredKeys } from "../reads.js";
+import { ModuleThreads } from "../threads.js";
+import { shared, tablesOf } from "./extents.js";
+import { rootIn, transfersIn } from "./folder.js";
+import { Damage, Instance, instanceFolder, isDamage } from "./instance.js";
+import { filesOf } from "./layout.js";
+import { InstanceLoader } from "./loader.js";
+import { InstanceKeys, storedKeysOf } from "./stored-keys.js";
+import { type Sizing, tuning } from "./tuning.js";
+import type * as writerThread from "./writer-thread.js";
+import type { Failure, Reply, Requests, Status } from "./writer-thread.js";
+
+export class RocksDbEngine implements Engine {
+  readonly cleared = new Layer();
+  readonly features: Partial<Store>;
+  readonly files: StoreFiles;
+  host: EngineHost | undefined;
+  private readonly writer = new ModuleThreads<typeof writerThread>(new URL("./writer-thread.js", import.meta.url));
+  private readonly instanceLoader: InstanceLoader;
+  private readonly handles = new Map<number, Instance>();
+  private instanceKeys = new InstanceKeys([], (id) => this.handles.get(id) as Instance);
+  private allKeys = this.storedKeys(undefined);
+  private status: Status | undefined;
+  private readonly indexFields: Requests["indexFields"][number][] = [];
+  private readonly digestRequests: Requests["digests"][number][] = [];
+  private lastCall: Promise<unknown> = Promise.resolve();
+  private flushes = 0;
+  private upkeep: Promise<void> | undefined;
+
+  constructor(readonly context: StoreContext) {
+    const { dir, io } = context;
+    const isSmall = (): boolean => this.usedBytes <= tuning.cachedStoreBytes;
+    this.instanceLoader = new InstanceLoader(rootIn(dir), { keys: () => this.instanceKeys, isSmall }, io);
+    const request = (kind: "align" | "rebuild") => (rows: StoreClear) => {
+      this.digestRequests.push([kind, { from: Uint8Array.from(rows.from), to: Uint8Array.from(rows.to) }]);
+      this.startUpkeep();
+    };
+    this.features = {
+      hasFiles: (rows) => this.status !== undefined && filesOf(this.status.layout, keyRangeOf(rows)) !== undefined,
+      digests: { align: request("align"), rebuild: request("rebuild") },
+      declareIndex: (prefix, index, fieldCount) =>
+        void this.indexFields.push([byteText(indexKey(prefix, index, emptyBytes, emptyBytes)), fieldCount]),
+      diskSpace: diskSpaceOf(dir, {
+        fileBytes: () => this.figures().fileBytes,
+        usage: () => ({ usedBytes: this.usedBytes, isSettled: this.cleared.empty && !this.status?.isRearranging }),
+      }),
+    };
+    this.files = {
+      transfersDir: transfersIn(dir),
+      budget: io.budget.cells,
+      checkpoint: (rows, name) => this.checkpoint(rows, name),
+    };
+  }
+
+  /** Runs crash recovery. */
+  async open(sizing: Sizing): Promise<void> {
+    await this.call(() => this.writer.call("open", { dir: this.context.dir, sizing }));
+  }
+
+  keys(rows?: PositionRange): StoredKeys {
+    return rows === undefined ? this.allKeys : this.storedKeys(rows);
+  }
+
+  /** Damage makes a whole block of keys unreadable, so it cannot be skipped. */
+  salvage(layers: readonly Layer[], from: Bytes, to: Bytes): Iterable<StoreEntry> {
+    return rangeIn(this.allKeys, layers, from, to, false);
+  }
+
+  loader(): InstanceLoader {
+    return this.instanceLoader;
+  }
+
+  maxEntries(): number {
+    return Number.POSITIVE_INFINITY;
+  }
+
+  async flush(layer: Layer, files: ReceivedFiles | undefined): Promise<void> {
+    const attachment = files && { folder: join(this.files.transfersDir, files.name), rows: keyRangeOf(files.rows) };
+    const flushed = this.call(() => {
+      const packed = packRedo(layer);
+      return this.writer.call("flush", { number: this.flushes + 1, packed, attachment, requests: this.takeRequests() });
+    });
+    await this.context.io.transaction(layer.writes.size, flushed);
+    this.flushes++;
+  }
+
+  startUpkeep(): void {
+    if (this.host === undefined || this.upkeep !== undefined || !this.isUpkeepDue) return;
+    this.upkeep = this.runUpkeep(this.host).finally(() => (this.upkeep = undefined));
+  }
+
+  async upkeepEnded(): Promise<void> {
+    await this.upkeep;
+  }
+
+  async stop(): Promise<void> {}
+
+  figures(): StoreStats {
+    const { usedBytes, status } = this;
+    const compaction = { isRunning: status?.isRearranging ?? false, completed: 0, failed: 0, reclaimedBytes: 0 };
+    const fileBytes = usedBytes + (status?.logBytes ?? 0);
+    return { usedBytes, fileBytes, freePages: 0, entries: status?.keys ?? 0, readers: 0, compaction };
+  }
+
+  /** The writing thread closes last, because closing the last handle waits for a flush. */
+  async close(): Promise<void> {
+    await this.instanceLoader.close();
+    await this.lastCall;
+    for (const handle of this.handles.values()) handle.close();
+    await this.writer.call("close", undefined).catch(() => undefined);
+    await this.writer.close();
+  }
+
+  private get usedBytes(): number {
+    return this.status?.usedBytes ?? 0;
+  }
+
+  private get isUpkeepDue(): boolean {
+    return this.status?.hasWork === true || this.digestRequests.length > 0;
+  }
+
+  private takeRequests(): Requests {
+    return { indexFields: this.indexFields.splice(0), digests: this.digestRequests.splice(0) };
+  }
+
+  private storedKeys(rows: PositionRange | undefined): StoredKeys {
+    return storedKeysOf(this.instanceKeys, { rows }, (error) => {
+      const message = error instanceof Error ? error.message : String(error);
+      this.report(isDamage(error) ? new Damage(message) : new ReadError(message));
+      // Throw, so that the caller cannot continue without the value.
+      throw error;
+    });
+  }
+
+  private report(error: unknown): void {
+    if (error instanceof Damage) this.context.onDamage(markDamage(this.context.dir, error.message));
+    else this.host?.breakDown(error);
+  }
+
+  /** Pauses for as long as a step took, or longer if the background budget requires it. */
+  private async runUpkeep({ unobserved, isStopped }: EngineHost): Promise<void> {
+    while (this.isUpkeepDue && !isStopped()) {
+      let pauseMs = 0;
+      try {
+        await unobserved(async () => {
+          if (isStopped()) return;
+          const startMs = performance.now();
+          const bytes = await this.call(() => this.writer.call("step", this.takeRequests()));
+          pauseMs = Math.max(performance.now() - startMs, this.context.io.budget.reserve(bytes));
+        });
+        if (this.status?.isBehind) pauseMs = 0;
+      } catch (error) {
+        if (!isOutOfSpace(error, this.context.dir)) return this.report(error);
+        pauseMs = tuning.maxPauseMs;
+      }
+      if (this.isUpkeepDue) await sleep(Math.min(pauseMs, tuning.maxPauseMs));
+    }
+  }
+
+  private async checkpoint(rows: StoreClear, name: string): Promise<Result<void>> {
+    const request = { rows: keyRangeOf(rows), folder: join(this.files.transfersDir, name) };
+    try {
+      const isMade = await this.call(() => this.writer.call("checkpoint", request));
+      return isMade ? ok(undefined) : fail("UNAVAILABLE", "the rows share their files with others");
+    } catch (error) {
+      return fail("UNAVAILABLE", `no checkpoint could be made: ${error instanceof Error ? error.message : error}`);
+    }
+  }
+
+  /** Runs the calls of the writing thread in order, and takes over the state that each reports. */
+  private call<T>(send: () => Promise<Reply<T>>): Promise<T> {
+    const called = this.lastCall.then(async () => {
+      const { status, failure, value } = await send();
+      if (status !== undefined) this.adopt(status);
+      if (status?.hasRetired) this.adopt((await this.writer.call("dropRetired", undefined)).status ?? status);
+      if (failure === undefined) return value as T;
+      const error = errorOf(failure);
+      if (error instanceof Damage) this.report(error);
+      throw error;
+    });
+    this.lastCall = called.catch(() => undefined);
+    return called;
+  }
+
+  private adopt(status: Status): void {
+    const { extents, cleared } = status.layout;
+    const tables = tablesOf(extents).set(shared, "");
+    for (const [id, table] of tables)
+      if (!this.handles.has(id))
+        this.handles.set(id, new Instance(instanceFolder(rootIn(this.context.dir), id), table));
+    for (const [id, handle] of this.handles) if (!tables.has(id) && this.handles.delete(id)) handle.close();
+    this.status = status;
+    this.cleared.clears.splice(0, this.cleared.clears.length, ...cleared);
+    this.instanceKeys = new InstanceKeys(extents, this.instanceKeys.instanceOf);
+    this.allKeys = this.storedKeys(undefined);
+  }
+}
+
+function errorOf({ cause, message }: Failure): Error {
+  if (cause === "damage") return new Damage(message);
+  if (cause === "invariant") return new InvariantViolation(message);
+  return Object.assign(new Error(message), { code: cause === "space" ? "ENOSPC" : undefined });
+}

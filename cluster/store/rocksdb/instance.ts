@@ -1,0 +1,186 @@
+// One thread's handle of a RocksDB instance. The threads of a process share the instance itself.
+// - An instance of one table stores its keys without the table's prefix, so that its files can serve any table.
+// - RocksDB's own write-ahead log is off, because the store has one for all instances (`write-log.ts`).
+
+import { join } from "node:path";
+import { constants, RocksDatabase, type RocksDatabaseOptions, Transaction } from "@harperfast/rocksdb-js";
+import { allocate, type Bytes } from "../../../src/base/kernel/bytes.js";
+import type { StoreEntry } from "../../../src/data/fragment/store.js";
+import { type KeyRange, keyBytes } from "../overlay.js";
+import { tuning } from "./tuning.js";
+
+export interface ScanOptions {
+  readonly reverse?: boolean | undefined;
+  /** For keys that are read once: they are read ahead, and do not enter the block cache. */
+  readonly isBulk?: boolean | undefined;
+  /** The values are then undefined. */
+  readonly keysOnly?: boolean | undefined;
+}
+
+/** The store's files contradict themselves. */
+export class Damage extends Error {}
+
+export function isDamage(error: unknown): boolean {
+  return error instanceof Damage || (error instanceof Error && /Corruption|No such file/.test(error.message));
+}
+
+/** Applies to all instances that the process opens afterwards. */
+export function configure(blockCacheBytes: number): void {
+  // The default validation takes 2.5 MiB for each instance.
+  RocksDatabase.config({ blockCacheSize: blockCacheBytes, occValidation: "serial" });
+}
+
+export function instanceFolder(root: string, id: number): string {
+  return join(root, "instances", String(id));
+}
+
+const errorsOnly = 3;
+const options: RocksDatabaseOptions = {
+  compression: "lz4",
+  disableWAL: true,
+  arenaBlockSize: 65_536,
+  // The store flushes sooner. This limit only bounds a large range deletion.
+  writeBufferSize: 2 * tuning.maxFlushBytes,
+  maxWriteBufferNumber: 4,
+  maxWriteBufferSizeToMaintain: 1,
+  infoLogLevel: errorsOnly,
+  maxLogFileSize: 65_536,
+  encoder: {
+    encode: (value) => value,
+    decode(lent, bounds) {
+      const value = allocate(bounds?.end ?? lent.length);
+      value.set(new Uint8Array(lent.buffer, lent.byteOffset, value.length));
+      return value;
+    },
+  },
+};
+
+/** The only key of another table that an instance is given is the end of a range, which follows all of its own. */
+function keyEncoderOf(table: Bytes): NonNullable<RocksDatabaseOptions["keyEncoder"]> {
+  const skipped = table.length;
+  return {
+    writeKey(given, target, start) {
+      const key = given as Bytes;
+      target[start] = key[0] as number;
+      for (let at = 0; at < skipped; at++)
+        if (key[1 + at] !== table[at]) {
+          target[start] = (key[0] as number) + 1;
+          return start + 1;
+        }
+      for (let at = 1 + skipped; at < key.length; at++) target[start + at - skipped] = key[at] as number;
+      return start + key.length - skipped;
+    },
+    readKey(source, start, end = source.length) {
+      const key = allocate(end - start + skipped);
+      key[0] = source[start] as number;
+      key.set(table, 1);
+      for (let at = start + 1; at < end; at++) key[at - start + skipped] = source[at] as number;
+      return key;
+    },
+  };
+}
+
+export class Instance {
+  readonly db: RocksDatabase;
+  private readonly appliedKey: Bytes;
+  private snapshot: Transaction | undefined;
+
+  /** `table` is empty for the shared instance. Blocks while it opens an instance that no other thread has open. */
+  constructor(folder: string, table: string, more: RocksDatabaseOptions = {}) {
+    this.db = RocksDatabase.open(folder, { ...options, keyEncoder: keyEncoderOf(keyBytes(table)), ...more });
+    this.appliedKey = keyBytes(`\u0001${table}applied`);
+  }
+
+  /** The number of the last record of the write log that the instance contains. */
+  get applied(): number {
+    return Number(Buffer.from(this.get(this.appliedKey) ?? []).toString());
+  }
+
+  markApplied(record: number): void {
+    this.write([this.appliedKey], [Buffer.from(String(record))]);
+  }
+
+  /** Later reads of this handle see the present state. */
+  freeze(): void {
+    this.snapshot = new Transaction(this.db.store);
+    // The first read takes the snapshot.
+    this.get(this.appliedKey);
+  }
+
+  get(key: Bytes): Bytes | undefined {
+    return (this.snapshot ?? this.db).getSync(key);
+  }
+
+  /** The binding's own test would also start to load the value, outside the node's queues. */
+  isCached(key: Bytes): boolean {
+    const { store } = this.db;
+    const found: unknown = store.db.getSync(store.encodeKey(key).end, constants.ONLY_IF_IN_MEMORY_CACHE_FLAG);
+    return found !== constants.NOT_IN_MEMORY_CACHE_FLAG;
+  }
+
+  /** Reads on libuv's thread pool, unless the value is cached. */
+  load(key: Bytes): Promise<Bytes | undefined> | Bytes | undefined {
+    return this.db.getBinary(key) as Promise<Bytes | undefined> | Bytes | undefined;
+  }
+
+  scan(
+    { from, to }: KeyRange,
+    { reverse = false, isBulk = false, keysOnly = false }: ScanOptions,
+  ): Iterable<StoreEntry> {
+    const [low, high] = [keyBytes(from || "\0"), keyBytes(to)];
+    return (this.snapshot ?? this.db).getRange({
+      start: reverse ? high : low,
+      end: reverse ? low : high,
+      reverse,
+      // These name the lower and the upper bound in either direction.
+      exclusiveStart: false,
+      inclusiveEnd: false,
+      values: !keysOnly,
+      ...(isBulk ? { readaheadSize: tuning.readaheadBytes } : { fillCache: true }),
+    }) as Iterable<StoreEntry>;
+  }
+
+  /** A null value deletes its key. Blocks during a write stall. */
+  write(keys: readonly Bytes[], values: readonly (Bytes | null)[]): void {
+    this.resume();
+    this.db.transactionSync(
+      (batch) => {
+        for (const [at, key] of keys.entries()) {
+          const value = values[at];
+          if (value) batch.putSync(key, value);
+          else batch.removeSync(key);
+        }
+      },
+      { disableSnapshot: true },
+    );
+  }
+
+  /** Writes the buffered changes to a synced file. */
+  async flush(): Promise<void> {
+    this.resume();
+    await this.db.flush({ allowWriteStall: true });
+  }
+
+  get fileBytes(): number {
+    const sizes = ["rocksdb.live-sst-files-size", "rocksdb.live-blob-file-size"];
+    return sizes.reduce((sum, name) => sum + (this.db.getDBIntProperty(name) ?? 0), 0);
+  }
+
+  get estimatedKeys(): number {
+    return this.db.getDBIntProperty("rocksdb.estimate-num-keys") ?? 0;
+  }
+
+  close(): void {
+    this.snapshot?.abort();
+    this.db.close();
+  }
+
+  /** A flush or compaction that fails, as on a full disk, stops all writes. Throws if the cause remains. */
+  private resume(): void {
+    const error = this.db.getLastError();
+    if (error === null) return;
+    if (isDamage(error)) throw new Damage(error.message);
+    this.db.resume();
+    this.db.setLastError(null);
+  }
+}

@@ -1,0 +1,56 @@
+// The tuning values of a store on RocksDB, and its share of the node's memory.
+
+import { memoryLimitMiB } from "../../platform/memory.js";
+
+const [KiB, MiB] = [1024, 1024 * 1024];
+
+export const tuning = {
+  /** An instance is flushed when it has buffered this much, or sooner if all together exceed `writeBufferBytes`. */
+  maxFlushBytes: 16 * MiB,
+  /** The memory that a buffered write takes in addition to its key and value. */
+  entryOverheadBytes: 40,
+  /** The write log may be this many times as large as the write buffers. */
+  logFactor: 2,
+  readaheadBytes: 512 * KiB,
+  /** Old values that the digests load at the same time. They share libuv's four threads with the loads of requests. */
+  oldValueLoads: 8,
+  /** After this many deletions in one instance, it is compacted, because every scan has to pass their tombstones. */
+  tombstonesToCompact: 50_000,
+  /** The longest pause between two background steps, which is also the time after which a full disk is tried again. */
+  maxPauseMs: 1000,
+  /** Ranges are loaded by up to this many threads. */
+  loadingThreads: 2,
+  /** A load that is faster than this did not wait for the disk. */
+  minDiskWaitMs: 1,
+  /** The background budget charges this much in advance. */
+  minChargedBytes: 16 * KiB,
+  /** A store of up to this size is assumed to be cached. */
+  cachedStoreBytes: 32 * MiB,
+} as const;
+
+export interface Sizing {
+  readonly blockCacheBytes: number;
+  /** For all instances together. */
+  readonly writeBufferBytes: number;
+  /** A replica of this size gets an instance of its own. It keeps that until it is a quarter as large. */
+  readonly ownInstanceBytes: number;
+  /** Each takes about 0.3 MiB and seven file descriptors. Further replicas stay where they are. */
+  readonly maxInstances: number;
+  /** The work of one background step, during which no commit is flushed. */
+  readonly sliceKeys: number;
+  readonly sliceBytes: number;
+}
+
+/** `bufferBytes` is the host's buffer size, which reflects its share of a small memory limit. */
+export function sizingFor(bufferBytes: number): Sizing {
+  const share = Math.max(2 * bufferBytes, (memoryLimitMiB() * MiB) / 32);
+  return {
+    blockCacheBytes: Math.round(share),
+    writeBufferBytes: Math.min(share, 512 * MiB),
+    // Tests with few rows lower this.
+    ownInstanceBytes: Number(process.env.FORESHARD_STORE_INSTANCE_BYTES ?? 16 * MiB),
+    maxInstances: Math.min(1024, Math.floor(share / (300 * KiB))),
+    sliceKeys: 4096,
+    sliceBytes: 4 * MiB,
+  };
+}

@@ -1,0 +1,142 @@
+// The functions of a store's writing thread. The engine makes one call at a time.
+
+import { mkdirSync, rmSync } from "node:fs";
+import { dirname } from "node:path";
+import type { Bytes } from "../../../src/base/kernel/bytes.js";
+import type { StoreClear } from "../../../src/base/kernel/effect.js";
+import { InvariantViolation } from "../../../src/base/kernel/invariant.js";
+import { syncFolder } from "../../platform/durable-file.js";
+import { loadHash } from "../../platform/hash.js";
+import { checkMark } from "../damage.js";
+import { freeSpaceOf, isOutOfSpace } from "../free-space.js";
+import { unpackRedo } from "../identity.js";
+import type { KeyRange } from "../overlay.js";
+import { tablesOf } from "./extents.js";
+import { rootIn, transfersIn } from "./folder.js";
+import { configure, Damage, isDamage } from "./instance.js";
+import { Instances } from "./instances.js";
+import { filesOf, type Layout, readLayout } from "./layout.js";
+import type { Sizing } from "./tuning.js";
+import { type Attachment, Writer } from "./writer.js";
+
+export interface Failure {
+  readonly cause: "space" | "damage" | "invariant" | "other";
+  readonly message: string;
+}
+
+/** The state after a call, even one that failed. */
+export interface Status {
+  readonly layout: Layout;
+  readonly hasWork: boolean;
+  /** The background work must not pause. */
+  readonly isBehind: boolean;
+  readonly hasRetired: boolean;
+  readonly isRearranging: boolean;
+  readonly usedBytes: number;
+  readonly logBytes: number;
+  readonly keys: number;
+}
+
+export interface Reply<T> {
+  readonly status: Status | undefined;
+  readonly failure?: Failure;
+  readonly value?: T;
+}
+
+/** What the actors have asked for since the last call. */
+export interface Requests {
+  readonly indexFields: readonly (readonly [keyStart: string, fieldCount: number])[];
+  readonly digests: readonly (readonly ["align" | "rebuild", StoreClear])[];
+}
+
+let dir: string;
+let instances: Instances;
+let writer: Writer;
+
+export function open(options: { readonly dir: string; readonly sizing: Sizing }): Promise<Reply<void>> {
+  ({ dir } = options);
+  return attempt(async () => {
+    const { sizing } = options;
+    configure(sizing.blockCacheBytes);
+    rmSync(transfersIn(dir), { recursive: true, force: true });
+    mkdirSync(transfersIn(dir), { recursive: true });
+    instances = new Instances(rootIn(dir), sizing);
+    await instances.recover((first) => tablesOf(readLayout(first).extents));
+    for (const folder of [dir, dirname(dir)]) await syncFolder(folder);
+    writer = new Writer(instances, sizing, freeSpaceOf(dir), await loadHash());
+  });
+}
+
+interface Flush {
+  readonly number: number;
+  readonly packed: Bytes;
+  readonly attachment: Attachment | undefined;
+  readonly requests: Requests;
+}
+
+export function flush({ number, packed, attachment, requests }: Flush): Promise<Reply<void>> {
+  return attempt(() => {
+    take(requests);
+    // A job on another thread leaves this mark.
+    if (!checkMark(dir).ok) throw new Damage("a background job has read a damaged file");
+    return writer.flush(number, unpackRedo(packed), attachment);
+  });
+}
+
+/** Returns the number of bytes read. */
+export function step(requests: Requests): Promise<Reply<number>> {
+  return attempt(() => {
+    take(requests);
+    return writer.step();
+  });
+}
+
+export function dropRetired(_: undefined): Promise<Reply<void>> {
+  return attempt(async () => writer.dropRetired());
+}
+
+/** Returns false if no instance holds exactly these rows and their entries. */
+export function checkpoint({ rows, folder }: { rows: KeyRange; folder: string }): Promise<Reply<boolean>> {
+  return attempt(async () => {
+    await instances.catchUp();
+    const id = filesOf(writer.layout, rows);
+    if (id === undefined) return false;
+    await instances.get(id).db.createCheckpoint(folder);
+    return true;
+  });
+}
+
+export async function close(_: undefined): Promise<void> {
+  await instances?.close();
+}
+
+function take({ indexFields, digests }: Requests): void {
+  for (const [keyStart, fieldCount] of indexFields) writer.indexFields.set(keyStart, fieldCount);
+  for (const [request, rows] of digests) writer.digests.buckets[request](rows);
+}
+
+async function attempt<T>(work: () => Promise<T>): Promise<Reply<T>> {
+  try {
+    const value = await work();
+    return { value, status: status() };
+  } catch (error) {
+    const message = error instanceof Error ? error.message : String(error);
+    return { failure: { cause: causeOf(error, message), message }, status: writer && status() };
+  }
+}
+
+function causeOf(error: unknown, message: string): Failure["cause"] {
+  if (error instanceof InvariantViolation) return "invariant";
+  if (isDamage(error)) return "damage";
+  return /No space left|quota exceeded/i.test(message) || isOutOfSpace(error, dir) ? "space" : "other";
+}
+
+function status(): Status {
+  const { layout, hasWork, hasRetired, isRearranging } = writer;
+  return {
+    ...{ layout, hasWork, hasRetired, isRearranging, isBehind: writer.digests.buckets.isBehind },
+    usedBytes: instances.sum((id) => instances.bytesOf(id)),
+    logBytes: instances.logBytes,
+    keys: instances.sum((id) => instances.get(id).estimatedKeys),
+  };
+}

@@ -1,0 +1,363 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import { withStoreSnapshot } from "../../../../cluster/runtime/workers/store-reader.js";
+import { IoBudget } from "../../../../cluster/store/io.js";
+import type { NodeStore } from "../../../../cluster/store/node-store.js";
+import { byteText, emptyBytes } from "../../../../src/base/kernel/bytes.js";
+import type { StoreWrite } from "../../../../src/base/kernel/effect.js";
+import { type Fault, ok } from "../../../../src/base/kernel/fault.js";
+import { seededRandom } from "../../../../src/base/kernel/random.js";
+import { allRows } from "../../../../src/data/fragment/digest-buckets.js";
+import { indexRange, rowKey, rowRange } from "../../../../src/data/fragment/layout.js";
+import { bucketRange, decodeBucket, RangeDigest } from "../../../../src/data/fragment/range-digests.js";
+import { type Store, spanOf, walk } from "../../../../src/data/fragment/store.js";
+import { SmallDisk } from "../../../../tools/lab/live/small-disk.js";
+import { testHash } from "../../../hash.js";
+import { must } from "../../../results.js";
+import { eventually } from "../compaction-support.js";
+import { filesIn, flip } from "./files.js";
+import {
+  advance,
+  checkpoint,
+  counterKey,
+  durably,
+  open,
+  positionOf,
+  positions,
+  prefixes,
+  rangeOf,
+  replicaWrite,
+  rowsOf,
+  tryOpen,
+  Workload,
+} from "./workload.js";
+
+const [prefix, otherPrefix] = prefixes;
+const [firstSeed = 1, lastSeed = 2] = process.env.STORE_SEEDS?.split("-").map(Number) ?? [];
+const seeds = Array.from({ length: lastSeed - firstSeed + 1 }, (_, at) => firstSeed + at);
+
+const instancesIn = (dir: string): string[] => fs.readdirSync(join(dir, "rocksdb", "instances")).sort();
+const countOf = (store: Store, { from, to }: { from: Uint8Array; to: Uint8Array }, rows?: ReturnType<typeof rangeOf>) =>
+  [...store.range(from, to, false, rows)].length;
+
+async function settled(store: NodeStore, dir: string, instances: number): Promise<void> {
+  await eventually(() => instancesIn(dir).length === instances && store.store.diskSpace?.()?.isSettled === true);
+}
+
+/** Returns the number of stored buckets. */
+function checkDigests(store: Store): number {
+  const { from, to } = bucketRange(allRows);
+  const buckets = Array.from(store.range(from, to, false), decodeBucket);
+  for (const bucket of buckets) {
+    assert.ok(bucket !== undefined);
+    const actual = new RangeDigest();
+    walk(store, bucket.from, bucket.to, (entry) => actual.count(entry, testHash) === undefined);
+    assert.equal(bucket.digest.text, actual.text);
+  }
+  return buckets.length;
+}
+
+describe("a store on RocksDB", function () {
+  this.timeout(240_000);
+  let root: string;
+  let dir: string;
+  beforeEach(() => {
+    root = fs.mkdtempSync(join(tmpdir(), "foreshard-rocksdb-store-"));
+    dir = join(root, "store");
+  });
+  afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
+
+  /** One replica with all positions, in an instance of its own. */
+  async function withReplica(hexBytes?: number): Promise<NodeStore> {
+    const store = await open(dir);
+    await durably(store, {
+      writes: [...rowsOf(0, positions, hexBytes), replicaWrite(1, prefix, rangeOf(0, positions), 1e5)],
+    });
+    await settled(store, dir, 2);
+    return store;
+  }
+
+  /** Kills the victim once it has reported `more` commits. Returns the last. */
+  async function killAfter(seed: number, more: number): Promise<number> {
+    const victim = fileURLToPath(new URL("./store-victim.js", import.meta.url));
+    const child = spawn(process.execPath, [victim, dir, String(seed)], { stdio: ["ignore", "pipe", "inherit"] });
+    const exited = once(child, "exit");
+    let [lines, last] = [0, 0];
+    for await (const line of createInterface(child.stdout)) {
+      last = Number(line);
+      if (++lines === more) child.kill("SIGKILL");
+    }
+    assert.deepEqual(await exited, [null, "SIGKILL"]);
+    return last;
+  }
+
+  for (const seed of seeds) {
+    it(`equals a plain map while instances are made, replaced and dropped (STORE_SEEDS=${seed}-${seed})`, async () => {
+      const [workload, random] = [new Workload(seed), seededRandom(seed)];
+      let store = await open(dir);
+      const seen = { instances: new Set<string>(), moves: 0, buckets: 0 };
+      while (workload.commits < 600 || seen.instances.size < 10 || seen.moves === 0 || seen.buckets === 0) {
+        if (await advance(store, workload, random)) seen.moves++;
+        for (const id of instancesIn(dir)) seen.instances.add(id);
+        if (random.below(12) === 0) workload.verify(store.store);
+        if (random.below(150) > 0) continue;
+        await store.close(true);
+        store = await open(dir);
+        workload.verify(store.store);
+        seen.buckets += checkDigests(store.store);
+      }
+      await store.close(true);
+    });
+
+    it(`keeps a whole number of commits, and all durable ones, when it is killed (STORE_SEEDS=${seed}-${seed})`, async () => {
+      const [workload, random] = [new Workload(seed), seededRandom(seed)];
+      for (let round = 0; round < 4; round++) {
+        const durable = await killAfter(seed, 20 + random.below(120));
+        const store = await open(dir);
+        const kept = Number(Buffer.from(store.store.get(counterKey) ?? []).toString());
+        assert.ok(kept >= durable, `${kept} of ${durable} commits`);
+        while (workload.commits < kept) workload.next();
+        workload.verify(store.store);
+        checkDigests(store.store);
+        await store.close(false);
+      }
+    });
+  }
+
+  it("gives each piece of a split its own instance, without its siblings' rows and entries", async () => {
+    const store = await withReplica();
+    const pieces = [0, 100, 200, 300].map((first) => rangeOf(first, first + 100));
+    await durably(store, { writes: pieces.map((range, at) => replicaWrite(1 + at, prefix, range, 40_000)) });
+    await settled(store, dir, 5);
+    assert.deepEqual(instancesIn(dir), ["0", "2", "3", "4", "5"]);
+    for (const range of pieces) assert.equal(countOf(store.store, indexRange(prefix, 1), range), 100);
+    assert.equal(countOf(store.store, indexRange(prefix, 1)), positions);
+    await store.close(true);
+  });
+
+  it("deletes a replica's files with the commit that clears its rows", async () => {
+    const store = await withReplica();
+    const rows = rowRange(prefix, rangeOf(0, positions));
+    await durably(store, { clears: [rows], writes: [replicaWrite(1, prefix, rangeOf(0, positions), 0)] });
+    assert.deepEqual(instancesIn(dir), ["0"]);
+    assert.equal(countOf(store.store, rows) + countOf(store.store, indexRange(prefix, 1)), 0);
+    await store.close(true);
+  });
+
+  it("returns a replica that has become small to the shared instance", async () => {
+    const store = await open(dir);
+    await durably(store, { writes: [...rowsOf(0, 2, 10), replicaWrite(1, prefix, rangeOf(0, positions), 1e5)] });
+    await settled(store, dir, 2);
+    await store.close(true);
+    const reopened = await open(dir, { ownInstanceBytes: 1e6 });
+    await settled(reopened, dir, 1);
+    assert.equal(countOf(reopened.store, rowRange(prefix, rangeOf(0, positions))), 2);
+    await reopened.close(true);
+  });
+
+  it("opens no more instances than its limit, and serves the other replicas from the shared one", async () => {
+    const store = await open(dir, { ownInstanceBytes: 1000, maxInstances: 3 });
+    const replicas = [0, 100, 200, 300].map((first) =>
+      replicaWrite(first, prefix, rangeOf(first, first + 100), 40_000),
+    );
+    await durably(store, { writes: [...rowsOf(0, positions), ...replicas] });
+    await settled(store, dir, 3);
+    assert.equal(countOf(store.store, rowRange(prefix, rangeOf(0, positions))), positions);
+    await store.close(true);
+  });
+
+  it("takes a checkpoint as the rows of another table, in place of all that it had there", async () => {
+    const source = await withReplica();
+    must((await checkpoint(source, rowRange(prefix, rangeOf(0, positions)), "sent")) ?? assert.fail());
+    await durably(source, { writes: rowsOf(0, 10, 5) });
+    const store = await open(join(root, "other"));
+    fs.cpSync(join(source.files?.transfersDir ?? "", "sent"), join(store.files?.transfersDir ?? "", "got"), {
+      recursive: true,
+    });
+    await source.close(true);
+    const rows = rowRange(otherPrefix, rangeOf(0, positions));
+    await durably(store, { writes: rowsOf(300, 600, 20, otherPrefix) });
+    store.commit([], [indexRange(otherPrefix, 1)]);
+    await durably(store, { clears: [rows] }, { name: "got", rows });
+    const stored = [...store.store.range(Uint8Array.of(7), Uint8Array.of(0x11), false)];
+    const texts = (writes: readonly StoreWrite[]) =>
+      writes.map(({ key, value = emptyBytes }) => byteText(key) + byteText(value));
+    assert.deepEqual(texts(stored), texts(rowsOf(0, positions, 200, otherPrefix)).sort());
+    await store.close(true);
+  });
+
+  it("makes no checkpoint of rows that share their instance", async () => {
+    const store = await withReplica();
+    assert.equal((await checkpoint(store, rowRange(prefix, rangeOf(0, 100)), "part"))?.ok, false);
+    assert.equal((await checkpoint(store, rowRange(otherPrefix, rangeOf(0, positions)), "small"))?.ok, false);
+    await store.close(true);
+  });
+
+  it("shows a job the rows of its snapshot, whatever is committed afterwards", async () => {
+    const store = await withReplica();
+    const { openSnapshot } = await import("../../../../cluster/store/rocksdb/snapshot.js");
+    const snapshot = openSnapshot(dir, 1);
+    await durably(store, { clears: [rowRange(prefix, rangeOf(0, 30))], writes: rowsOf(50, 60, 3) });
+    const { from, to } = rowRange(prefix, rangeOf(0, positions));
+    const lengths = [...snapshot.keys.range({ start: Buffer.from(from), end: Buffer.from(to) })].map(
+      ({ value }) => value.length,
+    );
+    assert.deepEqual(lengths, Array(positions).fill(400));
+    snapshot.close();
+    const flag = new Int32Array(new SharedArrayBuffer(4));
+    const toRead = { dir, budget: IoBudget.of().cells, port: new MessageChannel().port1, stop: flag, activity: flag };
+    assert.deepEqual(await withStoreSnapshot(toRead, 1, (rows) => ok(countOf(rows, { from, to })), "compare"), ok(370));
+    await store.close(true);
+  });
+
+  it("tells uncached keys of a large store from cached ones, and loads keys and ranges", async () => {
+    const filled = await open(dir, {});
+    for (let first = 0; first < 40_000; first += 10_000)
+      await durably(filled, { writes: rowsOf(first, first + 10_000, 500) });
+    await filled.close(true);
+    const store = await open(dir, {});
+    const keyOf = (n: number): Uint8Array => rowKey(prefix, positionOf(n));
+    // The open reads the first block of each file, so avoid the first rows of a commit.
+    const span = spanOf({ from: keyOf(21_000), to: keyOf(30_000) }, 100);
+    const cached = (): unknown[] => [5000, 21_000, 21_099, 21_200].map((n) => store.store.isCached?.(keyOf(n)));
+    assert.deepEqual(cached(), [false, false, false, false]);
+    await new Promise<void>((done) => store.prefetch([keyOf(5000), span], false, done));
+    assert.deepEqual(cached(), [true, true, true, false]);
+    await store.close(true);
+  });
+
+  it("keeps its commits in memory while the disk is full, and flushes them once there is room", async () => {
+    const disk = await SmallDisk.mount(root, 96);
+    if (typeof disk === "string") assert.fail(disk);
+    try {
+      const [workload, random] = [new Workload(1), seededRandom(1)];
+      let store = await open(dir);
+      while (workload.commits < 100) await advance(store, workload, random);
+      await disk.fill();
+      let isDurable = false;
+      for (const { writes, clears } of Array.from({ length: 100 }, () => workload.next())) store.commit(writes, clears);
+      const flushed = durably(store, {}).then(() => (isDurable = true));
+      await eventually(() => store.store.space?.() === "full");
+      await new Promise((resolve) => store.snapshot(resolve));
+      workload.verify(store.store);
+      assert.equal(isDurable, false);
+      await disk.free();
+      await flushed;
+      while (workload.commits < 300) await advance(store, workload, random);
+      await store.close(true);
+      store = await open(dir);
+      workload.verify(store.store);
+      await store.close(true);
+    } finally {
+      await disk.unmount();
+    }
+  });
+
+  describe("with damaged files", () => {
+    const instance = (id: number): string => join(dir, "rocksdb", "instances", String(id));
+    const lastSegment = (): string => {
+      const log = join(dir, "rocksdb", "log");
+      return join(log, String(Math.max(...fs.readdirSync(log).map(Number))));
+    };
+
+    async function assertRefused(why: RegExp): Promise<void> {
+      for (let attempt = 0; attempt < 2; attempt++) {
+        const opened = await tryOpen(dir);
+        assert.ok(!opened.ok);
+        assert.equal(opened.fault.code, "DATA_DIR");
+        assert.match(opened.fault.message, /is damaged.*rebuilt from the other replicas/);
+        assert.match(opened.fault.message, why);
+      }
+    }
+
+    for (const [ending, hexBytes] of [
+      [".sst", 200],
+      [".blob", 1500],
+    ] as const)
+      it(`returns no wrong row from a ${ending} file, stops, and refuses to reopen`, async () => {
+        await (await withReplica(hexBytes)).close(true);
+        // A small file may hold only the instance's position, which is read during the open.
+        const sizeOf = (file: string): number => fs.statSync(file).size;
+        const [largest = ""] = filesIn(instance(1), ending).sort((a, b) => sizeOf(b) - sizeOf(a));
+        flip(largest, sizeOf(largest) >> 1);
+        const store = await open(dir);
+        const failures: Fault[] = [];
+        store.onFailure((why) => failures.push(why));
+        assert.throws(() => countOf(store.store, rowRange(prefix, rangeOf(0, positions))), /Corruption/);
+        assert.deepEqual(
+          failures.map(({ code }) => code),
+          ["DATA_DIR"],
+        );
+        await store.close(false);
+        await assertRefused(/checksum|CRC/i);
+      });
+
+    it("refuses a store that lacks a table file", async () => {
+      await (await withReplica()).close(true);
+      fs.rmSync(filesIn(instance(1), ".sst")[0] ?? "");
+      await assertRefused(/\.sst/);
+    });
+
+    it("refuses a store that lacks an instance", async () => {
+      await (await withReplica()).close(true);
+      fs.rmSync(instance(1), { recursive: true });
+      await assertRefused(/instance 1 is missing/);
+    });
+
+    it("refuses an instance that has returned to an earlier state", async () => {
+      await (await withReplica()).close(true);
+      fs.cpSync(instance(1), join(root, "earlier"), { recursive: true });
+      const store = await open(dir);
+      await durably(store, { writes: rowsOf(0, 5) });
+      for (let round = 0; round < 10; round++) await durably(store, { writes: rowsOf(0, 200, 200, otherPrefix) });
+      await store.close(true);
+      fs.rmSync(instance(1), { recursive: true });
+      fs.renameSync(join(root, "earlier"), instance(1));
+      await assertRefused(/instance 1 ends before/);
+    });
+
+    it("refuses a store whose rewritten rows were lost, although its write log is complete", async () => {
+      const store = await open(dir, { ownInstanceBytes: 8000 });
+      await durably(store, { writes: [...rowsOf(0, positions), replicaWrite(1, prefix, rangeOf(0, positions), 1e5)] });
+      await settled(store, dir, 2);
+      await store.close(true);
+      fs.rmSync(instance(0), { recursive: true });
+      await assertRefused(/instance 0 lacks record/);
+    });
+
+    it("ignores a torn record at the end of the write log", async () => {
+      await (await withReplica()).close(true);
+      fs.appendFileSync(lastSegment(), fs.readFileSync(lastSegment()).subarray(0, 30));
+      for (let boots = 2; boots <= 3; boots++) {
+        const store = await open(dir);
+        assert.equal(store.bootCount, boots);
+        assert.equal(countOf(store.store, rowRange(prefix, rangeOf(0, positions))), positions);
+        await store.close(true);
+      }
+    });
+
+    for (const [part, at] of [
+      ["length", 2],
+      ["payload", 20],
+    ] as const)
+      it(`refuses a write log with a wrong ${part} before its last record`, async () => {
+        const store = await open(dir, {});
+        await durably(store, { writes: rowsOf(0, 5) });
+        await store.close(true);
+        flip(lastSegment(), at);
+        await assertRefused(/record 1 of the write log/);
+      });
+
+    it("refuses a write log that ends before the flushed records", async () => {
+      await (await withReplica()).close(true);
+      fs.truncateSync(lastSegment(), fs.statSync(lastSegment()).size - 1);
+      await assertRefused(/end of the write log is missing/);
+    });
+  });
+});

@@ -1,0 +1,108 @@
+// Real nodes with stores on RocksDB move a fragment as files, under writes.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { MoveInfo } from "../../cluster/client/index.js";
+import { until } from "../../cluster/nats-server/until.js";
+import { seededRandom } from "../../src/base/kernel/random.js";
+import { filesIn } from "../cluster/store/rocksdb/files.js";
+import { hangMs } from "../hang.js";
+import { GuardedCluster } from "./guarded-cluster.js";
+
+const [rows, colours] = [4000, 7];
+const environment = { FORESHARD_STORE: "rocksdb", FORESHARD_STORE_INSTANCE_BYTES: String(256 * 1024) };
+
+describe("moves between stores on RocksDB", function () {
+  this.timeout(240_000);
+  const guarded = new GuardedCluster();
+  const random = seededRandom(1);
+  const expected = new Map<number, number>();
+  async function put(key: number): Promise<void> {
+    const colour = random.below(colours);
+    await guarded.client.table("rows").put(key, { colour, text: random.hex(400) });
+    expected.set(key, colour);
+  }
+
+  before(async () => {
+    Object.assign(process.env, environment);
+    await guarded.begin({ nodes: 3, isolation: "processes" });
+    const { admin } = guarded.client;
+    await admin.setPolicy({ mode: "static" });
+    await admin.createTable({ name: "rows", key: "number", partitioning: "range", replicas: 2 });
+    await admin.createIndex({ table: "rows", name: "by-colour", fields: ["colour"] });
+    for (let first = 0; first < rows; first += 200)
+      await Promise.all(Array.from({ length: 200 }, (_, at) => put(first + at)));
+  });
+  after(async () => {
+    for (const name of Object.keys(environment)) delete process.env[name];
+    await guarded.close();
+  });
+
+  function wasCopiedAsFiles(node: string, fragment: number): boolean {
+    const log = readFileSync(join(guarded.cluster.dataDir, "nodes", node, "host.log"), "utf8");
+    return log.split("\n").some((line) => line.includes('"filesCopied"') && line.includes(`"fragment":${fragment},`));
+  }
+
+  /** Moves the primary of the last fragment to the node that has no replica of it. An operator's move compares all rows. */
+  async function moveUnderWrites(): Promise<{ readonly node: string; readonly fragment: number }> {
+    const { admin, cluster } = guarded.client;
+    const { id: fragment, replicas } = (await cluster.fragments("rows")).at(-1) ?? assert.fail();
+    const node = ["n1", "n2", "n3"].find((id) => replicas.every((replica) => replica.node !== id)) ?? assert.fail();
+    let past: MoveInfo | undefined;
+    const writers = [0, 1, 2, 3].map(async (writer) => {
+      while (past === undefined) await put(4 * random.below(rows / 4) + writer);
+    });
+    const move = await admin.move({ table: "rows", fragment, to: node });
+    const hasEnded = async (): Promise<boolean> => {
+      past = (await cluster.moves(true)).find((one) => one.move === move);
+      return past !== undefined;
+    };
+    await Promise.all([until(hasEnded, hangMs, 50).then(assert.ok), ...writers]);
+    assert.equal(past?.outcome, "done", past?.end);
+    return { node, fragment };
+  }
+
+  async function assertIndexed(): Promise<void> {
+    for (let colour = 0; colour < colours; colour++) {
+      const found: unknown[] = [];
+      for await (const { key } of guarded.client.table("rows").scan({ filter: { colour } })) found.push(key);
+      const keys = [...expected].flatMap(([key, own]) => (own === colour ? [key] : []));
+      assert.deepEqual(
+        found,
+        keys.sort((a, b) => a - b),
+      );
+    }
+    assert.deepEqual([await guarded.client.cluster.incidents(), guarded.notices], [[], []]);
+  }
+
+  /** The shared instance writes its first file after the fragment has left it. */
+  async function untilEachHasFiles(): Promise<void> {
+    const { replicas } = (await guarded.client.cluster.fragments("rows")).at(-1) ?? assert.fail();
+    const hasFiles = ({ node }: { node: string }): boolean =>
+      filesIn(join(guarded.cluster.dataDir, "nodes", node, "store/rocksdb/instances/0"), ".sst").length > 0;
+    assert.ok(await until(async () => replicas.every(hasFiles), hangMs, 50));
+  }
+
+  it("copies the rows with their index entries", async () => {
+    await untilEachHasFiles();
+    const { node, fragment } = await moveUnderWrites();
+    assert.ok(wasCopiedAsFiles(node, fragment));
+    await assertIndexed();
+  });
+
+  it("serves the pieces of a split at once, and brings parked rows up to date", async () => {
+    const { admin, cluster } = guarded.client;
+    const [whole] = await cluster.fragments("rows");
+    await admin.split({ table: "rows", fragment: whole?.id ?? 0, at: rows / 2 });
+    await assertIndexed();
+    const { node, fragment } = await moveUnderWrites();
+    assert.ok(!wasCopiedAsFiles(node, fragment));
+    await assertIndexed();
+  });
+
+  it("has all rows after a restart", async () => {
+    await guarded.restart();
+    await assertIndexed();
+  });
+});
