@@ -7,12 +7,12 @@ import { prepareSystem } from "../comparison/systems.js";
 import { type Cleanup, withCleanup } from "../live/cleanup.js";
 import { mebibytes, percent, printProgress } from "../live/figures.js";
 import { type Finding, requirement, target } from "../live/findings.js";
-import { anonymousBytesOf } from "../live/processes.js";
+import { anonymousBytesOf, cpuMsBetween } from "../live/processes.js";
 import { orderKeyOf } from "../load/orders.js";
 import { sum } from "../load/statistics.js";
 import { previousCommit } from "../upgrade/release.js";
 import { type Foreshard, openForeshard } from "./foreshard.js";
-import { loadRows } from "./loading.js";
+import { jsonBytesOf, loadRows } from "./loading.js";
 import { type LargeOptions, tables } from "./subject.js";
 import type { LargeTrial } from "./trial.js";
 
@@ -46,8 +46,9 @@ export function checkScaleOut(trial: LargeTrial<Foreshard>): Promise<Finding[]> 
   });
 }
 
-export function checkJoin(trial: LargeTrial<Foreshard>): Promise<Finding[]> {
-  const { servers, setNodeRange, client } = trial.subject;
+/** The cost includes all that the cluster does meanwhile, and the time includes the start of the node. */
+export async function checkJoin(trial: LargeTrial<Foreshard>): Promise<Finding[]> {
+  const { servers, setNodeRange, client, cluster, rowBytes } = trial.subject;
   let printed = "";
   const hasJoined = async (): Promise<boolean> => {
     const holders = (await client.cluster.fragments(tables.large)).flatMap(({ replicas }) =>
@@ -59,11 +60,24 @@ export function checkJoin(trial: LargeTrial<Foreshard>): Promise<Finding[]> {
     const isEven = counts.length > servers && Math.min(...counts) >= (minJoinedShare * sum(counts)) / counts.length;
     return isEven && (await client.cluster.moves()).length === 0;
   };
-  return trial.finishes(async () => {
+  const earlier = rowBytes();
+  let [cpuMs, ms] = [Number.NaN, Number.NaN];
+  const findings = await trial.finishes(async () => {
+    const [processes, startMs] = [await cluster.family(), performance.now()];
     await setNodeRange(servers + 1, servers + 1);
     if (!(await until(() => hasJoined().catch(() => false), 1000 * trial.options.timeout, pollMs)))
       throw new Error("the new node did not receive its share");
+    [cpuMs, ms] = [cpuMsBetween(processes, await cluster.family()), performance.now() - startMs];
   });
+  const added = sum([...rowBytes()].map(([node, bytes]) => (earlier.has(node) ? 0 : bytes)));
+  const jsonBytes = (jsonBytesOf(trial.options.rows) * added * servers) / sum([...earlier.values()]);
+  const [cpuPerGb, megabytesPerS] = [cpuMs / (jsonBytes / 1e6), jsonBytes / ms / 1000];
+  const cost = `${cpuPerGb.toFixed(1)}, for ${(jsonBytes / 1e9).toFixed(2)} GB`;
+  return [
+    ...findings,
+    target("a first copy costs at most 12 CPU-seconds per GB of JSON", cost, cpuPerGb <= 12),
+    target("first copies reach 100 MB/s", `${megabytesPerS.toFixed(1)} MB/s`, megabytesPerS >= 100),
+  ];
 }
 
 export async function checkRestart(parent: Cleanup, subject: Foreshard, options: LargeOptions): Promise<Finding[]> {

@@ -14,6 +14,8 @@ export interface Foreshard extends Subject {
   readonly cluster: TrialCluster;
   readonly client: Client;
   nodePids(): Promise<readonly number[]>;
+  /** The size of each node's rows, by its name. */
+  rowBytes(): ReadonlyMap<string, number>;
   setNodeRange(minNodes: number, maxNodes: number): Promise<unknown>;
 }
 
@@ -61,6 +63,7 @@ export const openForeshard: Open<Foreshard> = async (cleanup, options, restore) 
     buildIndex: () => index(indexed.later),
     backUp: (folder) => cluster.command("backup", "--out", folder, "--tables", tables.large, "--rate", unlimitedRate),
     stop: () => cluster.stop(),
+    rowBytes: () => new Map([...heartbeats.disks].map(([node, { space }]) => [node, space?.rowBytes ?? 0])),
     loopFaults: async () => new Map((await nodePids()).map((pid) => [pid, mainThreadFaultsOf(pid)])),
     checkLeases: () => heartbeats.checkLeases(client),
   };

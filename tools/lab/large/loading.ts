@@ -21,6 +21,8 @@ interface LoadRates extends Pick<Summary, "failed" | "errors"> {
   readonly firstRate: number;
   readonly bulkRate: number | undefined;
   readonly lastRate: number;
+  /** The device reads of one server for each of the last inserts. */
+  readonly readsPerInsert: number;
 }
 
 export interface Loaded extends LoadRates {
@@ -46,9 +48,12 @@ export async function loadRows(cleanup: Cleanup, subject: Subject, options: Larg
   };
   const first = await insertUpTo(inserts);
   const bulkRate = await withCleanup(cleanup, (own) => bulkLoad(own, subject, inserts, rows - inserts));
+  const readsBefore = subject.limiter.usage().reads;
   const last = await insertUpTo(rows);
+  const readsPerInsert = (subject.limiter.usage().reads - readsBefore) / inserts / subject.servers;
   const { failed, errors } = summarize([...first, ...last]);
-  return { failed, errors, inserts, firstRate: summarize(first).goodput, bulkRate, lastRate: summarize(last).goodput };
+  const rates = { firstRate: summarize(first).goodput, bulkRate, lastRate: summarize(last).goodput };
+  return { failed, errors, inserts, readsPerInsert, ...rates };
 }
 
 async function bulkLoad(cleanup: Cleanup, subject: Subject, from: number, to: number): Promise<number | undefined> {
@@ -87,10 +92,14 @@ export async function loadOnce(parent: Cleanup, open: Open, options: LargeOption
   });
 }
 
-export function loadFindings(loaded: Loaded, { rows, nodeMemory }: LargeOptions): Finding[] {
-  const { failed, oomKills, storedBytes, inserts, firstRate: first, bulkRate, lastRate: last } = loaded;
+export function jsonBytesOf(rows: number): number {
   const sizes = Array.from({ length: sampledRows }, (_, row) => JSON.stringify(orderOf(row)).length);
-  const jsonBytes = (rows * sum(sizes)) / sampledRows;
+  return (rows * sum(sizes)) / sampledRows;
+}
+
+export function loadFindings(loaded: Loaded, { rows, nodeMemory }: LargeOptions): Finding[] {
+  const { failed, oomKills, storedBytes, inserts, readsPerInsert, firstRate: first, bulkRate, lastRate: last } = loaded;
+  const jsonBytes = jsonBytesOf(rows);
   const exceedsMemory = (kind: typeof target, what: string, bytes: number, min: number): Finding => {
     const times = bytes / nodeMemory / 2 ** 20;
     const remedy = times < min ? `; use --rows ${Math.ceil((rows * min) / times)}` : "";
@@ -105,6 +114,11 @@ export function loadFindings(loaded: Loaded, { rows, nodeMemory }: LargeOptions)
       `the last ${inserts} rows load at half the rate of the first`,
       `${last.toFixed(0)}/s, ${percent(last / first)} of ${first.toFixed(0)}/s`,
       last >= first / 2,
+    ),
+    target(
+      "an insert makes at most 0.2 device reads on each replica",
+      readsPerInsert.toFixed(2),
+      readsPerInsert <= 0.2,
     ),
     ...(bulkRate === undefined
       ? []

@@ -80,13 +80,18 @@ export class LargeTrial<System extends Subject = Subject> {
     return [requirement("uncached reads are twice the disks' limit", measured, times >= 1.8, load), ...findings];
   }
 
-  sum(): Promise<Finding[]> {
+  async sum(): Promise<Finding[]> {
+    const { subject, options } = this;
     let expected = 0;
-    for (let row = 0; row < this.options.rows; row++) expected += orderTotalOf(row);
-    return this.finishes(async () => {
-      const total = await this.subject.sumOfTotals();
+    for (let row = 0; row < options.rows; row++) expected += orderTotalOf(row);
+    let reads = Number.NaN;
+    const findings = await this.finishes(async () => {
+      const readsBefore = subject.limiter.usage().reads;
+      const total = await subject.sumOfTotals();
       if (total !== expected) throw new Error(`the sum is ${total} instead of ${expected}`);
+      reads = (1000 * (subject.limiter.usage().reads - readsBefore)) / options.rows;
     });
+    return [...findings, target("it makes at most 10 device reads per 1,000 rows", reads.toFixed(1), reads <= 10)];
   }
 
   backup(): Promise<Finding[]> {
