@@ -12,7 +12,8 @@ export function corruptionMessage(path: string, why: string): string {
   return `${path} is damaged: ${why}. Move the node's folder away and start again: the node is rebuilt from the other replicas`;
 }
 
-function storedIn(dir: string): string {
+/** The file or folder that holds the keys of the store in `dir`. */
+export function storedIn(dir: string): string {
   return usesRocksDb(dir) ? rootIn(dir) : join(dir, "data.mdb");
 }
 

@@ -3,10 +3,12 @@
 //   then removes the folder, and the node is rebuilt. Alternatively, replica verification repairs the damage first.
 // - Data lost by one server is recovered from the other two or from the replicas.
 
-import { readFile, rm } from "node:fs/promises";
+import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import { until } from "../../../cluster/nats-server/until.js";
+import { storedIn } from "../../../cluster/store/damage.js";
+import { usesRocksDb } from "../../../cluster/store/rocksdb/folder.js";
 import { messageRanges } from "../live/block-file.js";
 import { readIncidents } from "../live/locations.js";
 import { blockFiles, flipBits, fullestLog } from "../live/nats-admin.js";
@@ -36,13 +38,14 @@ async function flipInNode(stage: FaultContext, draw: Draw): Promise<Injection | 
   const victim = chosen(await nodeNames(stage), draw);
   if (victim === undefined) return undefined;
   const store = nodeStore(cluster, victim);
-  const file = join(store, "data.mdb");
+  const file = storedIn(store);
   const known = { alarms: await countAlarms(cluster, file), repairs: await countRepairs(stage, victim) };
   const hasStopped = async () => (await countAlarms(cluster, file)) > known.alarms;
   const isHeard = async () => (await hasStopped()) || (await countRepairs(stage, victim)) > known.repairs;
   let corruption: Corruption | undefined;
   await cluster.whileDown(victim, async () => {
-    corruption = draw.chance < 0.3 ? await flipHeader(file, draw) : await flipRow(stage, file, draw);
+    if (usesRocksDb(store)) corruption = await flipInstance(file, draw);
+    else corruption = draw.chance < 0.3 ? await flipHeader(file, draw) : await flipRow(stage, file, draw);
   });
   if (corruption === undefined) return undefined;
   const { words, look } = corruption;
@@ -70,6 +73,21 @@ async function flipInNode(stage: FaultContext, draw: Draw): Promise<Injection | 
 async function flipHeader(file: string, { which }: Draw): Promise<Corruption> {
   await flipBits(file, [(await readFile(file)).indexOf(lmdbMagic)], which);
   return { words: "the first page", look: async () => undefined };
+}
+
+/** Corrupts a file that the node reads when it starts: the write log, or the name of an instance's manifest. */
+async function flipInstance(root: string, { chance, which }: Draw): Promise<Corruption> {
+  const look = async () => undefined;
+  const log = join(root, "log", String(Math.min(...(await readdir(join(root, "log"))).map(Number))));
+  const records = await readFile(log);
+  // Damage to the last record is taken for a crash during its append.
+  const hasSeveral = records.length > 4 && records.length > 2 * records.readUInt32BE(0) + 64;
+  if (chance < 0.5 && hasSeveral) {
+    await flipBits(log, [which % records.readUInt32BE(0)], which);
+    return { words: "the write log", look };
+  }
+  await flipBits(join(root, "instances", "0", "CURRENT"), [which % "MANIFEST".length], which);
+  return { words: "the shared instance", look };
 }
 
 /** Corrupts every occurrence of an acknowledged row in the file, because obsolete LMDB pages also contain it. */
