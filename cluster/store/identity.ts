@@ -49,16 +49,19 @@ export function readIdentity(
   }
   const storeId = textOf(read(bookkeeping.storeId)) ?? drawId();
   const bootCount = Number(textOf(read(bookkeeping.bootCount)) ?? "0") + 1;
-  return ok({
-    storeId,
-    bootCount,
-    hasCompressedRows: format === formats.compressed,
-    entries: [
-      { key: bookkeeping.format, value: Buffer.from(format) },
-      { key: bookkeeping.storeId, value: Buffer.from(storeId) },
-      { key: bookkeeping.bootCount, value: Buffer.from(String(bootCount)) },
-    ],
-  });
+  const entries = identityEntries({ storeId, bootCount }, format);
+  return ok({ storeId, bootCount, hasCompressedRows: format === formats.compressed, entries });
+}
+
+export function identityEntries(
+  { storeId, bootCount }: Pick<Identity, "storeId" | "bootCount">,
+  format: string = formats.plain,
+): StoreWrite[] {
+  return [
+    { key: bookkeeping.format, value: Buffer.from(format) },
+    { key: bookkeeping.storeId, value: Buffer.from(storeId) },
+    { key: bookkeeping.bootCount, value: Buffer.from(String(bootCount)) },
+  ];
 }
 
 /** Encodes buffered range deletions and writes as a redo record: `[[from, to]…], [[key, value or null]…]`. */

@@ -1,4 +1,4 @@
-// Opens a node's LMDB store: one database, binary keys, one writer (this thread). Keys starting with 0x01 are internal.
+// Opens a node's store with the engine that its folder uses. Keys starting with 0x01 are internal.
 
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -12,14 +12,16 @@ import type { CompactionOptions } from "./compactor.js";
 import { checkMark } from "./damage.js";
 import { StoreDigests } from "./digests.js";
 import { type Disk, openDisk } from "./disk.js";
+import type { Engine, EngineHost } from "./engine.js";
 import { freeSpaceOf, isOutOfSpace, minFreeBytes, noSpaceToOpen } from "./free-space.js";
-import { readIdentity } from "./identity.js";
+import { identityEntries, readIdentity } from "./identity.js";
 import { IoAccount, IoBudget } from "./io.js";
 import { lmdbEngine } from "./lmdb-engine.js";
 import { checkLmdbFile } from "./lmdb-file.js";
 import type { NodeStore } from "./node-store.js";
 import { loadStartupKeys } from "./prefetcher.js";
-import { usesRocksDb } from "./rocksdb/folder.js";
+import { prefersRocksDb, removeStaging, usesRocksDb } from "./rocksdb/folder.js";
+import type { Sizing } from "./rocksdb/tuning.js";
 import { runStore } from "./running-store.js";
 import { Writer } from "./writer.js";
 import { loadZstd } from "./zstd.js";
@@ -31,6 +33,8 @@ export interface IoOptions {
   readonly backgroundBytesPerSecond?: number | undefined;
   /** Writes that the store buffers before it applies backpressure. */
   readonly bufferBytes?: number | undefined;
+  /** Replaces the limits of a store on RocksDB. */
+  readonly sizing?: Partial<Sizing>;
 }
 
 const minBytesToCreate = 1024 * 1024;
@@ -44,16 +48,17 @@ export async function openStore(
   dir: string,
   drawId: () => string,
   compaction?: CompactionOptions,
-  { backgroundBytesPerSecond, bufferBytes = limits.storeBufferBytes }: IoOptions = {},
+  { backgroundBytesPerSecond, bufferBytes = limits.storeBufferBytes, sizing }: IoOptions = {},
 ): Promise<Result<NodeStore>> {
-  if (usesRocksDb(dir)) {
-    const { openRocksDbStore } = await import("./rocksdb/open.js");
-    return openRocksDbStore(dir, drawId, { backgroundBytesPerSecond, bufferBytes });
-  }
+  const rocksDb = usesRocksDb(dir) || prefersRocksDb() ? await loadRocksDb() : undefined;
+  if (rocksDb?.ok === false) return rocksDb;
+  if (rocksDb !== undefined && usesRocksDb(dir))
+    return rocksDb.value.openRocksDbStore(dir, drawId, { backgroundBytesPerSecond, bufferBytes, sizing });
   let disk: Disk | undefined;
   let copy: CompactCopy | "discarded" | undefined;
   try {
     mkdirSync(dir, { recursive: true });
+    if (rocksDb === undefined) await removeStaging(dir);
     const wasCompacting = await findInterruptedCopy(dir);
     const checked = checkFolder(dir);
     if (!checked.ok) return checked;
@@ -71,12 +76,25 @@ export async function openStore(
     if (identity.value.bootCount === 1) for (const folder of [dir, dirname(dir)]) await syncFolder(folder);
     if (!canInspectCache) compaction?.log("warn", "blockingReads", { why: blockingReads });
     const startup = { compaction, copy, bufferBytes };
-    return ok(runStore((host) => lmdbEngine(writer, host, startup), identity.value, bufferBytes));
+    const lmdb = (host: EngineHost): Engine => lmdbEngine(writer, host, startup);
+    const conversion = compaction && { ...compaction, identity: identityEntries(identity.value), bufferBytes, sizing };
+    return ok(
+      runStore((conversion && rocksDb?.value.converting(lmdb, conversion)) ?? lmdb, identity.value, bufferBytes),
+    );
   } catch (error) {
     if (copy instanceof CompactCopy) await copy.close();
     await disk?.close();
     if (isOutOfSpace(error, dir)) return noSpaceToOpen(dir);
     return fail("DATA_DIR", `the store in ${dir} cannot be opened: ${error instanceof Error ? error.message : error}`);
+  }
+}
+
+async function loadRocksDb(): Promise<Result<typeof import("./rocksdb/open.js")>> {
+  try {
+    return ok(await import("./rocksdb/open.js"));
+  } catch (error) {
+    const why = error instanceof Error ? error.message.split("\n")[0] : error;
+    return fail("CONFIG", `RocksDB cannot be loaded (${why}); it needs a clone of Foreshard, installed with npm ci`);
   }
 }
 

@@ -1,4 +1,4 @@
-// Real nodes with stores on RocksDB move a fragment as files, under writes.
+// Real nodes with stores on RocksDB move a fragment as files, under writes. The stores are new, or were converted.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -11,9 +11,18 @@ import { hangMs } from "../hang.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
 const [rows, colours] = [4000, 7];
+const nodes = ["n1", "n2", "n3"];
 const environment = { FORESHARD_STORE: "rocksdb", FORESHARD_STORE_INSTANCE_BYTES: String(256 * 1024) };
 
-describe("moves between stores on RocksDB", function () {
+describe("moves between new stores on RocksDB", function () {
+  movesBetweenStores.call(this, false);
+});
+
+describe("moves between stores that were converted to RocksDB", function () {
+  movesBetweenStores.call(this, true);
+});
+
+function movesBetweenStores(this: Mocha.Suite, areConverted: boolean): void {
   this.timeout(240_000);
   const guarded = new GuardedCluster();
   const random = seededRandom(1);
@@ -25,7 +34,7 @@ describe("moves between stores on RocksDB", function () {
   }
 
   before(async () => {
-    Object.assign(process.env, environment);
+    if (!areConverted) Object.assign(process.env, environment);
     await guarded.begin({ nodes: 3, isolation: "processes" });
     const { admin } = guarded.client;
     await admin.setPolicy({ mode: "static" });
@@ -33,32 +42,51 @@ describe("moves between stores on RocksDB", function () {
     await admin.createIndex({ table: "rows", name: "by-colour", fields: ["colour"] });
     for (let first = 0; first < rows; first += 200)
       await Promise.all(Array.from({ length: 200 }, (_, at) => put(first + at)));
+    if (areConverted) await convertUnderWrites();
   });
   after(async () => {
     for (const name of Object.keys(environment)) delete process.env[name];
     await guarded.close();
   });
 
+  function logOf(node: string): string[] {
+    return readFileSync(join(guarded.cluster.dataDir, "nodes", node, "host.log"), "utf8").split("\n");
+  }
+
   function wasCopiedAsFiles(node: string, fragment: number): boolean {
-    const log = readFileSync(join(guarded.cluster.dataDir, "nodes", node, "host.log"), "utf8");
-    return log.split("\n").some((line) => line.includes('"filesCopied"') && line.includes(`"fragment":${fragment},`));
+    return logOf(node).some((line) => line.includes('"filesCopied"') && line.includes(`"fragment":${fragment},`));
+  }
+
+  async function writeUntil(hasEnded: () => Promise<boolean>): Promise<void> {
+    let isWriting = true;
+    const writers = [0, 1, 2, 3].map(async (writer) => {
+      while (isWriting) await put(4 * random.below(rows / 4) + writer);
+    });
+    const ended = until(hasEnded, hangMs, 50).finally(() => (isWriting = false));
+    await Promise.all([ended.then(assert.ok), ...writers]);
+  }
+
+  async function convertUnderWrites(): Promise<void> {
+    Object.assign(process.env, environment);
+    await guarded.restart();
+    await writeUntil(async () =>
+      nodes.every((node) => logOf(node).some((line) => line.includes("conversionFinished"))),
+    );
+    await assertIndexed();
   }
 
   /** Moves the primary of the last fragment to the node that has no replica of it. An operator's move compares all rows. */
   async function moveUnderWrites(): Promise<{ readonly node: string; readonly fragment: number }> {
     const { admin, cluster } = guarded.client;
     const { id: fragment, replicas } = (await cluster.fragments("rows")).at(-1) ?? assert.fail();
-    const node = ["n1", "n2", "n3"].find((id) => replicas.every((replica) => replica.node !== id)) ?? assert.fail();
+    const node = nodes.find((id) => replicas.every((replica) => replica.node !== id)) ?? assert.fail();
+    let move: number | undefined;
     let past: MoveInfo | undefined;
-    const writers = [0, 1, 2, 3].map(async (writer) => {
-      while (past === undefined) await put(4 * random.below(rows / 4) + writer);
-    });
-    const move = await admin.move({ table: "rows", fragment, to: node });
-    const hasEnded = async (): Promise<boolean> => {
+    await writeUntil(async () => {
+      move ??= await admin.move({ table: "rows", fragment, to: node });
       past = (await cluster.moves(true)).find((one) => one.move === move);
       return past !== undefined;
-    };
-    await Promise.all([until(hasEnded, hangMs, 50).then(assert.ok), ...writers]);
+    });
     assert.equal(past?.outcome, "done", past?.end);
     return { node, fragment };
   }
@@ -76,18 +104,19 @@ describe("moves between stores on RocksDB", function () {
     assert.deepEqual([await guarded.client.cluster.incidents(), guarded.notices], [[], []]);
   }
 
-  /** The shared instance writes its first file after the fragment has left it. */
+  /** The shared instance writes its first file in the last step of the rewrite, which a stop waits for. */
   async function untilEachHasFiles(): Promise<void> {
     const { replicas } = (await guarded.client.cluster.fragments("rows")).at(-1) ?? assert.fail();
     const hasFiles = ({ node }: { node: string }): boolean =>
       filesIn(join(guarded.cluster.dataDir, "nodes", node, "store/rocksdb/instances/0"), ".sst").length > 0;
     assert.ok(await until(async () => replicas.every(hasFiles), hangMs, 50));
+    await guarded.restart();
   }
 
   it("copies the rows with their index entries", async () => {
-    await untilEachHasFiles();
+    if (!areConverted) await untilEachHasFiles();
     const { node, fragment } = await moveUnderWrites();
-    assert.ok(wasCopiedAsFiles(node, fragment));
+    assert.ok(wasCopiedAsFiles(node, fragment), logOf(node).slice(-20).join("\n"));
     await assertIndexed();
   });
 
@@ -105,4 +134,4 @@ describe("moves between stores on RocksDB", function () {
     await guarded.restart();
     await assertIndexed();
   });
-});
+}

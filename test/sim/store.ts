@@ -90,6 +90,10 @@ export class SimStore implements Store {
   /** If set, the store gives and takes files, and reads only the index entries of the rows that are asked for. */
   hasFiles?: (rows: StoreClear) => boolean;
 
+  takesFiles(): boolean {
+    return this.hasFiles !== undefined;
+  }
+
   declareIndex(prefix: number, index: number, fieldCount: number): void {
     this.indexFields.set(spell(indexKey(prefix, index, emptyBytes, emptyBytes)), fieldCount);
   }

@@ -243,7 +243,7 @@ export class World {
       compression: simCompression,
       digests: store.digests,
       ...(diskSpace && { diskSpace }),
-      ...(hasFiles && { hasFiles }),
+      ...(hasFiles && { hasFiles, takesFiles: () => true }),
       declareIndex: (prefix, index, fieldCount) => store.declareIndex(prefix, index, fieldCount),
       freeBytes: () => store.freeBytes(),
       space: () => store.space(),

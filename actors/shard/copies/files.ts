@@ -61,7 +61,7 @@ export function offerFiles(state: WithCopies, name: string, to: ReplyTo): Effect
 
 /** Call for the first chunk of a session. */
 export function startFetch(state: WithCopies, copy: CopyRun, chunk: CopyChunk, { random }: Context): void {
-  const takesFiles = state.wiring.store.hasFiles !== undefined && copy.delta === undefined;
+  const takesFiles = state.wiring.store.takesFiles?.() === true && copy.delta === undefined;
   if (chunk.hasFiles !== true || !takesFiles || chunk.nextCursor[0] !== rowsPart) return;
   copy.files = { name: random.hex(8), ticket: 0, offer: undefined, dueMs: 0, isAttached: false };
 }

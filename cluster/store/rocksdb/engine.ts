@@ -57,6 +57,7 @@ export class RocksDbEngine implements Engine {
       this.startUpkeep();
     };
     this.features = {
+      takesFiles: () => true,
       hasFiles: (rows) => this.status !== undefined && filesOf(this.status.layout, keyRangeOf(rows)) !== undefined,
       digests: { align: request("align"), rebuild: request("rebuild") },
       declareIndex: (prefix, index, fieldCount) =>

@@ -1,17 +1,40 @@
 // Tells which engine a store's folder uses, without loading RocksDB.
 
 import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
+
+const lmdbNames = ["data.mdb", "lock.mdb", "compacting"] as const;
 
 export function rootIn(dir: string): string {
   return join(dir, "rocksdb");
 }
 
-/** A new store uses RocksDB only with FORESHARD_STORE=rocksdb, because no cluster version has its format yet. */
+/** Whether new stores use RocksDB, and those on LMDB are converted. */
+export function prefersRocksDb(): boolean {
+  return process.env.FORESHARD_STORE === "rocksdb";
+}
+
 export function usesRocksDb(dir: string): boolean {
-  return existsSync(rootIn(dir)) || (process.env.FORESHARD_STORE === "rocksdb" && !existsSync(join(dir, "data.mdb")));
+  return existsSync(rootIn(dir)) || (prefersRocksDb() && !existsSync(join(dir, lmdbNames[0])));
 }
 
 export function transfersIn(dir: string): string {
   return join(rootIn(dir), "transfers");
+}
+
+/** The folder in which a conversion builds the new store. It stays until the LMDB files are deleted. */
+export function stagingIn(dir: string): string {
+  return join(dir, "converting");
+}
+
+export function removeStaging(dir: string): Promise<void> {
+  return rm(stagingIn(dir), { recursive: true, force: true });
+}
+
+/** Deletes what a conversion has replaced. Call once the converted store has been opened. */
+export async function removeConverted(dir: string): Promise<void> {
+  if (!existsSync(stagingIn(dir))) return;
+  for (const name of lmdbNames) await rm(join(dir, name), { recursive: true, force: true });
+  await removeStaging(dir);
 }

@@ -1,8 +1,9 @@
-// Opens a node's store on RocksDB.
+// Opens a node's store on RocksDB, or lets an LMDB store become one. Only this module's users load the binding.
 
 import { mkdirSync } from "node:fs";
 import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
 import { checkMark } from "../damage.js";
+import type { Engine, EngineHost } from "../engine.js";
 import { isOutOfSpace, noSpaceToOpen } from "../free-space.js";
 import { readIdentity } from "../identity.js";
 import { IoAccount, IoBudget } from "../io.js";
@@ -11,14 +12,25 @@ import { Layer } from "../overlay.js";
 import { loadStartupKeys } from "../prefetcher.js";
 import { runStore } from "../running-store.js";
 import { loadZstd } from "../zstd.js";
+import { type ConversionOptions, ConvertingEngine } from "./converting-engine.js";
 import { RocksDbEngine } from "./engine.js";
-import { rootIn } from "./folder.js";
+import { removeConverted, rootIn } from "./folder.js";
 import { type Sizing, sizingFor } from "./tuning.js";
 
 export interface RocksDbOptions {
   readonly backgroundBytesPerSecond?: number | undefined;
   readonly bufferBytes: number;
-  readonly sizing?: Partial<Sizing>;
+  readonly sizing?: Partial<Sizing> | undefined;
+}
+
+type CreateEngine = (host: EngineHost) => Engine;
+
+export function converting(
+  lmdb: CreateEngine,
+  options: Omit<ConversionOptions, "sizing"> & Pick<RocksDbOptions, "sizing">,
+): CreateEngine {
+  const sizing = { ...sizingFor(options.bufferBytes), ...options.sizing };
+  return (host) => new ConvertingEngine(lmdb, host, { ...options, sizing });
 }
 
 /** Runs crash recovery and counts the boot. `drawId` generates the id of a new store. */
@@ -42,6 +54,7 @@ export async function openRocksDbStore(
     const boot = new Layer();
     boot.add(identity.value.entries, []);
     await opened.flush(boot, undefined);
+    await removeConverted(dir);
     return ok(runStore((host) => Object.assign(opened, { host }), identity.value, bufferBytes));
   } catch (error) {
     await engine?.close();

@@ -45,6 +45,8 @@ export const featureVersions = {
   restoredUpdates: 5,
   /** A unique index can get a hidden table although its table has one fragment. */
   splittableIndexes: 5,
+  /** A node may convert its store to RocksDB. */
+  convertedStores: 5,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

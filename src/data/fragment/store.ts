@@ -66,10 +66,14 @@ export interface Store {
   setSpareReads?(perSecond: number): void;
   /** Called once no node can be downgraded to a release that cannot read compressed values. */
   allowCompression?(): void;
+  /** Called once no node can be downgraded to a release that cannot read a store on RocksDB. */
+  allowConversion?(): void;
   /** Must precede the first entry of an index, so that the store can keep each entry with its row. */
   declareIndex?(prefix: number, index: number, fieldCount: number): void;
-  /** Whether these rows have files of their own. Absent if the store can neither give nor take files. */
+  /** Whether these rows have files of their own. */
   hasFiles?(rows: StoreClear): boolean;
+  /** Whether a commit may add the files of another store. Once true, it stays so. */
+  takesFiles?(): boolean;
   /** Used for the chunks of copies. */
   readonly compression?: Compression;
   readonly digests?: DigestControl;

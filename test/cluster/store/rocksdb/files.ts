@@ -14,3 +14,7 @@ export function flip(file: string, at: number): void {
   bytes[at] = (bytes[at] as number) ^ 4;
   writeFileSync(file, bytes);
 }
+
+export function instancesIn(dir: string): string[] {
+  return readdirSync(join(dir, "rocksdb", "instances")).sort();
+}

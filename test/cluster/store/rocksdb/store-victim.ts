@@ -2,10 +2,12 @@
 
 import { writeSync } from "node:fs";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
-import { advance, counterKey, open, Workload } from "./workload.js";
+import { advance, counterKey, openConverting, Workload } from "./workload.js";
 
 const [dir = "", seed] = process.argv.slice(2);
-const store = await open(dir);
+process.env.FORESHARD_STORE = "rocksdb";
+const store = await openConverting(dir, () => undefined);
+store.store.allowConversion?.();
 const workload = new Workload(Number(seed));
 const made = Number(Buffer.from(store.store.get(counterKey) ?? []).toString());
 while (workload.commits < made) workload.next();

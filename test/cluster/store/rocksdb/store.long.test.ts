@@ -1,11 +1,7 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import { withStoreSnapshot } from "../../../../cluster/runtime/workers/store-reader.js";
 import { IoBudget } from "../../../../cluster/store/io.js";
 import type { NodeStore } from "../../../../cluster/store/node-store.js";
@@ -13,20 +9,19 @@ import { byteText, emptyBytes } from "../../../../src/base/kernel/bytes.js";
 import type { StoreWrite } from "../../../../src/base/kernel/effect.js";
 import { type Fault, ok } from "../../../../src/base/kernel/fault.js";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
-import { allRows } from "../../../../src/data/fragment/digest-buckets.js";
 import { indexRange, rowKey, rowRange } from "../../../../src/data/fragment/layout.js";
-import { bucketRange, decodeBucket, RangeDigest } from "../../../../src/data/fragment/range-digests.js";
-import { type Store, spanOf, walk } from "../../../../src/data/fragment/store.js";
+import { type Store, spanOf } from "../../../../src/data/fragment/store.js";
 import { SmallDisk } from "../../../../tools/lab/live/small-disk.js";
-import { testHash } from "../../../hash.js";
 import { must } from "../../../results.js";
 import { eventually } from "../compaction-support.js";
-import { filesIn, flip } from "./files.js";
+import { filesIn, flip, instancesIn } from "./files.js";
 import {
   advance,
+  checkDigests,
   checkpoint,
   counterKey,
   durably,
+  killVictim,
   open,
   positionOf,
   positions,
@@ -34,33 +29,18 @@ import {
   rangeOf,
   replicaWrite,
   rowsOf,
+  seeds,
   tryOpen,
   Workload,
 } from "./workload.js";
 
 const [prefix, otherPrefix] = prefixes;
-const [firstSeed = 1, lastSeed = 2] = process.env.STORE_SEEDS?.split("-").map(Number) ?? [];
-const seeds = Array.from({ length: lastSeed - firstSeed + 1 }, (_, at) => firstSeed + at);
 
-const instancesIn = (dir: string): string[] => fs.readdirSync(join(dir, "rocksdb", "instances")).sort();
 const countOf = (store: Store, { from, to }: { from: Uint8Array; to: Uint8Array }, rows?: ReturnType<typeof rangeOf>) =>
   [...store.range(from, to, false, rows)].length;
 
 async function settled(store: NodeStore, dir: string, instances: number): Promise<void> {
   await eventually(() => instancesIn(dir).length === instances && store.store.diskSpace?.()?.isSettled === true);
-}
-
-/** Returns the number of stored buckets. */
-function checkDigests(store: Store): number {
-  const { from, to } = bucketRange(allRows);
-  const buckets = Array.from(store.range(from, to, false), decodeBucket);
-  for (const bucket of buckets) {
-    assert.ok(bucket !== undefined);
-    const actual = new RangeDigest();
-    walk(store, bucket.from, bucket.to, (entry) => actual.count(entry, testHash) === undefined);
-    assert.equal(bucket.digest.text, actual.text);
-  }
-  return buckets.length;
 }
 
 describe("a store on RocksDB", function () {
@@ -81,20 +61,6 @@ describe("a store on RocksDB", function () {
     });
     await settled(store, dir, 2);
     return store;
-  }
-
-  /** Kills the victim once it has reported `more` commits. Returns the last. */
-  async function killAfter(seed: number, more: number): Promise<number> {
-    const victim = fileURLToPath(new URL("./store-victim.js", import.meta.url));
-    const child = spawn(process.execPath, [victim, dir, String(seed)], { stdio: ["ignore", "pipe", "inherit"] });
-    const exited = once(child, "exit");
-    let [lines, last] = [0, 0];
-    for await (const line of createInterface(child.stdout)) {
-      last = Number(line);
-      if (++lines === more) child.kill("SIGKILL");
-    }
-    assert.deepEqual(await exited, [null, "SIGKILL"]);
-    return last;
   }
 
   for (const seed of seeds) {
@@ -118,7 +84,7 @@ describe("a store on RocksDB", function () {
     it(`keeps a whole number of commits, and all durable ones, when it is killed (STORE_SEEDS=${seed}-${seed})`, async () => {
       const [workload, random] = [new Workload(seed), seededRandom(seed)];
       for (let round = 0; round < 4; round++) {
-        const durable = await killAfter(seed, 20 + random.below(120));
+        const durable = await killVictim(dir, seed, 20 + random.below(120));
         const store = await open(dir);
         const kept = Number(Buffer.from(store.store.get(counterKey) ?? []).toString());
         assert.ok(kept >= durable, `${kept} of ${durable} commits`);

@@ -2,20 +2,31 @@
 // and replicas that are split, merged and removed. The limits are so small that instances come and go all the time.
 
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import type { Log } from "../../../../cluster/platform/log.js";
 import type { NodeStore } from "../../../../cluster/store/node-store.js";
 import { openRocksDbStore } from "../../../../cluster/store/rocksdb/open.js";
 import type { Sizing } from "../../../../cluster/store/rocksdb/tuning.js";
+import { openStore } from "../../../../cluster/store/store.js";
 import { type Bytes, byteText, emptyBytes } from "../../../../src/base/kernel/bytes.js";
 import type { ReceivedFiles, StoreClear, StoreWrite } from "../../../../src/base/kernel/effect.js";
 import type { Result } from "../../../../src/base/kernel/fault.js";
 import { type Random, seededRandom } from "../../../../src/base/kernel/random.js";
+import { allRows } from "../../../../src/data/fragment/digest-buckets.js";
 import { indexKey, indexRange, metadataKey, rowKey, rowRange } from "../../../../src/data/fragment/layout.js";
+import { bucketRange, decodeBucket, RangeDigest } from "../../../../src/data/fragment/range-digests.js";
 import { emptyReplica, metadataWrite } from "../../../../src/data/fragment/replica.js";
-import type { Store } from "../../../../src/data/fragment/store.js";
+import { type Store, walk } from "../../../../src/data/fragment/store.js";
 import { valueKey } from "../../../../src/data/indexes/value-key.js";
 import type { PositionRange } from "../../../../src/data/table/table.js";
+import { testHash } from "../../../hash.js";
 import { must } from "../../../results.js";
 
+const [firstSeed = 1, lastSeed = 2] = process.env.STORE_SEEDS?.split("-").map(Number) ?? [];
+export const seeds = Array.from({ length: lastSeed - firstSeed + 1 }, (_, at) => firstSeed + at);
 export const prefixes = [0x800000ff, 0x80000100] as const;
 export const positions = 400;
 export const counterKey = Uint8Array.of(0x0c);
@@ -25,9 +36,18 @@ export function tryOpen(dir: string, sizing: Partial<Sizing> = tinySizing): Prom
   return openRocksDbStore(dir, () => "drawn", { bufferBytes: 2 ** 24, sizing });
 }
 
-/** Index `n` has `n` fields. */
 export async function open(dir: string, sizing?: Partial<Sizing>): Promise<NodeStore> {
-  const store = must(await tryOpen(dir, sizing));
+  return withIndexes(must(await tryOpen(dir, sizing)));
+}
+
+/** Opens a store of either engine. With FORESHARD_STORE=rocksdb, one on LMDB is converted once that is allowed. */
+export async function openConverting(dir: string, log: Log): Promise<NodeStore> {
+  const io = { bufferBytes: 2 ** 24, sizing: tinySizing };
+  return withIndexes(must(await openStore(dir, () => "drawn", { log, checkEveryMs: 5 }, io)));
+}
+
+/** Index `n` has `n` fields. */
+function withIndexes(store: NodeStore): NodeStore {
   for (const prefix of prefixes) for (const index of [1, 2]) store.store.declareIndex?.(prefix, index, index);
   return store;
 }
@@ -212,4 +232,31 @@ export async function advance(store: NodeStore, workload: Workload, random: Rand
     isMoved = true;
   }
   return isMoved;
+}
+
+/** Returns the number of stored buckets. */
+export function checkDigests(store: Store): number {
+  const { from, to } = bucketRange(allRows);
+  const buckets = Array.from(store.range(from, to, false), decodeBucket);
+  for (const bucket of buckets) {
+    assert.ok(bucket !== undefined);
+    const actual = new RangeDigest();
+    walk(store, bucket.from, bucket.to, (entry) => actual.count(entry, testHash) === undefined);
+    assert.equal(bucket.digest.text, actual.text);
+  }
+  return buckets.length;
+}
+
+/** Kills the victim once it has reported `more` commits. Returns the last. */
+export async function killVictim(dir: string, seed: number, more: number): Promise<number> {
+  const victim = fileURLToPath(new URL("./store-victim.js", import.meta.url));
+  const child = spawn(process.execPath, [victim, dir, String(seed)], { stdio: ["ignore", "pipe", "inherit"] });
+  const exited = once(child, "exit");
+  let [lines, last] = [0, 0];
+  for await (const line of createInterface(child.stdout)) {
+    last = Number(line);
+    if (++lines === more) child.kill("SIGKILL");
+  }
+  assert.deepEqual(await exited, [null, "SIGKILL"]);
+  return last;
 }
