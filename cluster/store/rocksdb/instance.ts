@@ -123,12 +123,12 @@ export class Instance {
     return this.db.getBinary(key) as Promise<Bytes | undefined> | Bytes | undefined;
   }
 
-  scan(
+  *scan(
     { from, to }: KeyRange,
     { reverse = false, isBulk = false, keysOnly = false }: ScanOptions,
-  ): Iterable<StoreEntry> {
+  ): Generator<StoreEntry> {
     const [low, high] = [keyBytes(from || "\0"), keyBytes(to)];
-    return (this.snapshot ?? this.db).getRange({
+    const range = (this.snapshot ?? this.db).getRange({
       start: reverse ? high : low,
       end: reverse ? low : high,
       reverse,
@@ -138,6 +138,13 @@ export class Instance {
       values: !keysOnly,
       ...(isBulk ? { readaheadSize: tuning.readaheadBytes } : { fillCache: true }),
     }) as Iterable<StoreEntry>;
+    const entries = range[Symbol.iterator]();
+    try {
+      for (let next = entries.next(); next.done !== true; next = entries.next()) yield next.value;
+    } finally {
+      // The binding leaves an exhausted iterator open, and so keeps its write buffers and files until it is collected.
+      entries.return?.();
+    }
   }
 
   /** A null value deletes its key. Blocks during a write stall. */
@@ -155,10 +162,12 @@ export class Instance {
     );
   }
 
-  /** Writes the buffered changes to a synced file. */
+  /** Writes the buffered changes to a synced file, and frees their memory. */
   async flush(): Promise<void> {
     this.resume();
     await this.db.flush({ allowWriteStall: true });
+    // RocksDB keeps a flushed buffer until the second write after it, which an idle instance would never get.
+    for (let writes = 0; writes < 2; writes++) this.markApplied(this.applied);
   }
 
   get fileBytes(): number {
