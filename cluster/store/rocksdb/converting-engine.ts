@@ -168,7 +168,7 @@ export class ConvertingEngine implements Engine {
       throw new Error(`it needs ${Math.ceil(neededBytes / 2 ** 20)} MiB of free disk space`);
     const copy = new StagedCopy({ engine: lmdb, isDeclared: (start) => this.indexes.has(start) }, host, options.sizing);
     const isResumed = await copy.open().catch(async (error: unknown) => {
-      await copy.engine.close();
+      await copy.engine.close("destroy");
       throw error;
     });
     this.copy = copy;
@@ -242,7 +242,7 @@ export class ConvertingEngine implements Engine {
     this.isSwitching = false;
     this.checksToSkip = Math.min(backoffChecks.max, backoffChecks.first * 2 ** this.failuresInRow++);
     await copy?.stop();
-    await host.exclusively(async () => copy?.engine.close());
+    await host.exclusively(async () => copy?.engine.close("destroy"));
     await removeStaging(context.dir);
     this.options.log("warn", "conversionFailed", { why });
   }

@@ -24,6 +24,7 @@ import { ModuleThreads } from "../threads.js";
 import { shared, tablesOf } from "./extents.js";
 import { rootIn, transfersIn } from "./folder.js";
 import { Damage, Instance, instanceFolder, isDamage } from "./instance.js";
+import type { Closing } from "./instances.js";
 import { filesOf } from "./layout.js";
 import { InstanceLoader } from "./loader.js";
 import { InstanceKeys, storedKeysOf } from "./stored-keys.js";
@@ -93,7 +94,7 @@ export class RocksDbEngine implements Engine {
   }
 
   maxEntries(): number {
-    return Number.POSITIVE_INFINITY;
+    return tuning.maxBatchEntries;
   }
 
   async flush(layer: Layer, files: ReceivedFiles | undefined): Promise<void> {
@@ -125,11 +126,11 @@ export class RocksDbEngine implements Engine {
   }
 
   /** The writing thread closes last, because closing the last handle waits for a flush. */
-  async close(): Promise<void> {
+  async close(how: Closing = "keep"): Promise<void> {
     await this.instanceLoader.close();
     await this.lastCall;
     for (const handle of this.handles.values()) handle.close();
-    await this.writer.call("close", undefined).catch(() => undefined);
+    await this.writer.call("close", how).catch(() => undefined);
     await this.writer.close();
   }
 

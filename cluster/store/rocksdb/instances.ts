@@ -25,6 +25,8 @@ interface Open {
   tombstones: number;
 }
 
+export type Closing = "keep" | "destroy";
+
 const segmentsInLog = 8;
 const keysPerTransaction = 4096;
 
@@ -154,13 +156,17 @@ export class Instances {
     for (const [id, change] of batch.changes) this.apply(this.openOf(id), change, undefined);
   }
 
-  /** Errors are ignored, because the write log has all changes. */
-  async close(): Promise<void> {
+  /**
+   * Errors are ignored, because the write log has all changes. But after one, this process can use the instance's path
+   * again only if it has destroyed the instance.
+   */
+  async close(how: Closing): Promise<void> {
     this.isClosed = true;
     await this.flush;
     for (const { instance } of this.open.values())
       try {
-        instance.close();
+        if (how === "destroy") instance.db.destroy();
+        else instance.close();
       } catch {
         // The instance could not be flushed.
       }

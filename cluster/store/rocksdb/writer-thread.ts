@@ -14,7 +14,7 @@ import type { KeyRange } from "../overlay.js";
 import { tablesOf } from "./extents.js";
 import { rootIn, transfersIn } from "./folder.js";
 import { configure, Damage, isDamage } from "./instance.js";
-import { Instances } from "./instances.js";
+import { type Closing, Instances } from "./instances.js";
 import { filesOf, type Layout, readLayout } from "./layout.js";
 import type { Sizing } from "./tuning.js";
 import { type Attachment, Writer } from "./writer.js";
@@ -106,8 +106,8 @@ export function checkpoint({ rows, folder }: { rows: KeyRange; folder: string })
   });
 }
 
-export async function close(_: undefined): Promise<void> {
-  await instances?.close();
+export async function close(how: Closing): Promise<void> {
+  await instances?.close(how);
 }
 
 function take({ indexFields, digests }: Requests): void {

@@ -40,7 +40,7 @@ import { type Job, Rewrite, Trim } from "./jobs.js";
 import { type Layout, layoutWrites, needsTrim, readLayout, reassigned, withUntrimmed } from "./layout.js";
 import { nextRearrangement, type Rearrangement, type StoredReplica } from "./placement.js";
 import { InstanceKeys, isEntryKey, storedEntryValue } from "./stored-keys.js";
-import type { Sizing } from "./tuning.js";
+import { type Sizing, tuning } from "./tuning.js";
 
 /** The synced files of an instance, which are to hold these rows. */
 export interface Attachment {
@@ -96,6 +96,9 @@ export class Writer {
     await this.logLayer(layer, attachment);
     this.loggedFlush = number;
     await this.instances.catchUp();
+    // A bulk load leaves no time for background steps, and its rows would pile up where they do not belong.
+    let slices = Math.floor((tuning.rearrangedPerWrite * layer.writes.size) / this.sizing.sliceKeys);
+    for (; slices > 0 && this.isRearranging; slices--) await this.advanceJob().then(() => this.instances.catchUp());
   }
 
   /** Does a slice of background work, taking the kinds in turn. Returns the number of bytes that it read. */

@@ -158,6 +158,15 @@ describe("the conversion of a store from LMDB to RocksDB", function () {
     assert.equal(logged("conversionFailed").length, 1);
   });
 
+  it("begins again in the same process if the copy cannot be flushed", async () => {
+    const workload = await onLmdb(new Workload(1), 200);
+    const store = await convert();
+    await eventually(() => logged("conversionStarted").length > 0);
+    fs.renameSync(staged("instances", "0"), join(root, "lost"));
+    await assertConverted(store, workload);
+    assert.equal(logged("conversionFailed").length, 1);
+  });
+
   it("deletes the LMDB file at the next start after a crash just behind the rename", async () => {
     const workload = await onLmdb(new Workload(1), 50);
     fs.cpSync(dir, join(root, "earlier"), { recursive: true });

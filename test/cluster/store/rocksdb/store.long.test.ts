@@ -2,9 +2,11 @@ import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { RocksDatabase, registryStatus } from "@harperfast/rocksdb-js";
 import { withStoreSnapshot } from "../../../../cluster/runtime/workers/store-reader.js";
 import { IoBudget } from "../../../../cluster/store/io.js";
 import type { NodeStore } from "../../../../cluster/store/node-store.js";
+import { openRocksDbStore } from "../../../../cluster/store/rocksdb/open.js";
 import { byteText, emptyBytes } from "../../../../src/base/kernel/bytes.js";
 import type { StoreWrite } from "../../../../src/base/kernel/effect.js";
 import { type Fault, ok } from "../../../../src/base/kernel/fault.js";
@@ -51,7 +53,11 @@ describe("a store on RocksDB", function () {
     root = fs.mkdtempSync(join(tmpdir(), "foreshard-rocksdb-store-"));
     dir = join(root, "store");
   });
-  afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
+  afterEach(() => {
+    // The binding keeps an instance that it could not flush, and would fail this process when it exits.
+    for (const { path } of registryStatus()) if (path.startsWith(root)) new RocksDatabase(path).destroy();
+    fs.rmSync(root, { recursive: true, force: true });
+  });
 
   /** One replica with all positions, in an instance of its own. */
   async function withReplica(hexBytes?: number): Promise<NodeStore> {
@@ -104,6 +110,19 @@ describe("a store on RocksDB", function () {
     assert.deepEqual(instancesIn(dir), ["0", "2", "3", "4", "5"]);
     for (const range of pieces) assert.equal(countOf(store.store, indexRange(prefix, 1), range), 100);
     assert.equal(countOf(store.store, indexRange(prefix, 1)), positions);
+    await store.close(true);
+  });
+
+  it("completes a rewrite under a bulk load, although background work gets no time", async () => {
+    const sizing = { ownInstanceBytes: 8000, sliceKeys: 40 };
+    const store = must(
+      await openRocksDbStore(dir, () => "id", { bufferBytes: 2 ** 24, backgroundBytesPerSecond: 1, sizing }),
+    );
+    store.store.declareIndex?.(prefix, 1, 1);
+    await durably(store, { writes: rowsOf(0, positions) });
+    await durably(store, { writes: [replicaWrite(1, prefix, rangeOf(0, positions), 1e5)] });
+    for (let first = 0; first < positions; first += 50) await durably(store, { writes: rowsOf(first, first + 50) });
+    assert.equal(store.store.hasFiles?.(rowRange(prefix, rangeOf(0, positions))), true);
     await store.close(true);
   });
 
