@@ -131,7 +131,9 @@ export function createPublications({ access, creds, boundary, log }: Publication
       await acquire(account, table, await account.manager.streams.add(config));
     } catch (error) {
       if (isApiError(error, "streamExists")) return exists;
-      throw error;
+      if (!/insufficient storage/.test(messageOf(error))) throw error;
+      const why = `NATS has no room to reserve ${Math.ceil(maxBytes / MiB)} MiB for the changes of ${table}`;
+      return fail("ENGINE", `${why}; lower --max-bytes, or give its servers more disk space`);
     }
     return ok({ stream: changeStreamOf(table), subjects: changeSubjects(table) });
   }

@@ -230,6 +230,13 @@ describe("published changes", () => {
     await db.admin.unpublishChanges("quick");
   });
 
+  it("name the remedy if NATS cannot reserve the stream's size", async () => {
+    await assert.rejects(db.admin.publishChanges({ table: "quick", maxBytes: 2 ** 50 }), {
+      code: "ENGINE",
+      message: /no room.*--max-bytes/,
+    });
+  });
+
   it("cannot be enabled twice or for a missing table, and can be stopped", async () => {
     await assert.rejects(db.admin.publishChanges({ table: "orders" }), { code: "EXISTS" });
     await assert.rejects(db.admin.publishChanges({ table: "nothing" }), { code: "UNKNOWN_TABLE" });
