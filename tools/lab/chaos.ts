@@ -29,6 +29,8 @@ import { type CombinedReport, CombinedWorkload } from "./workload/workload.js";
 
 const fragmentsPerTable = 6;
 const diskMiB = 480;
+/** NATS reserves this much of that disk for each published table. */
+const smallStreamBytes = 32 * 2 ** 20;
 /** Time from the end of the last fault until every valid request must succeed. */
 const recoveryMs = 8000;
 
@@ -62,7 +64,9 @@ async function chaos(options: ChaosOptions, cleanup: Cleanup): Promise<boolean> 
   );
   const stage = await createFaultContext(fixture, options);
   const mover = options.moves ? new Mover(fixture.queryClient, seededRandom(seed).fork("moves")) : undefined;
-  const environment = await liveEnvironment(cleanup, fixture.cluster, possible.some(damagesLog));
+  const { login, folder, ready } = fixture.cluster;
+  const live = { login, folder, ready, streamBytes: needs.has("disk") ? smallStreamBytes : undefined };
+  const environment = await liveEnvironment(cleanup, live, possible.some(damagesLog));
   const combined = await CombinedWorkload.open(environment, seed, options.features);
   combined.start();
   fixture.start();

@@ -34,6 +34,8 @@ export interface LiveCluster {
   /** Where backups are written. */
   readonly folder: string;
   readonly ready: { readonly natsUrl: string };
+  /** The size of each stream of published changes, if the default would not fit. */
+  readonly streamBytes?: number | undefined;
 }
 
 export async function liveEnvironment(
@@ -42,7 +44,7 @@ export async function liveEnvironment(
   losesLog: boolean,
   programs = ownPrograms,
 ): Promise<Environment> {
-  const { login, folder } = cluster;
+  const { login, folder, streamBytes } = cluster;
   const logins = new Map<string | undefined, Login>();
   const { admin, close } = await programs.connect(cluster.ready.natsUrl);
   cleanup.later(close);
@@ -111,7 +113,7 @@ export async function liveEnvironment(
       await command(...args);
     },
     async publish(table) {
-      await admin.publishChanges({ table }).catch((error: unknown) => {
+      await admin.publishChanges({ table, ...(streamBytes && { maxBytes: streamBytes }) }).catch((error: unknown) => {
         // All supervisors of 0.2 race to create the stream, and a loser may reply first.
         if (!/JetStream refused it: stream name already|publishes its changes already/.test(String(error))) throw error;
       });
