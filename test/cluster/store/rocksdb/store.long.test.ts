@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RocksDatabase, registryStatus } from "@harperfast/rocksdb-js";
 import { withStoreSnapshot } from "../../../../cluster/runtime/workers/store-reader.js";
 import { IoBudget } from "../../../../cluster/store/io.js";
 import type { NodeStore } from "../../../../cluster/store/node-store.js";
+import { Instance } from "../../../../cluster/store/rocksdb/instance.js";
 import { openRocksDbStore } from "../../../../cluster/store/rocksdb/open.js";
 import { byteText, emptyBytes } from "../../../../src/base/kernel/bytes.js";
 import type { StoreWrite } from "../../../../src/base/kernel/effect.js";
@@ -53,11 +53,7 @@ describe("a store on RocksDB", function () {
     root = fs.mkdtempSync(join(tmpdir(), "foreshard-rocksdb-store-"));
     dir = join(root, "store");
   });
-  afterEach(() => {
-    // The binding keeps an instance that it could not flush, and would fail this process when it exits.
-    for (const { path } of registryStatus()) if (path.startsWith(root)) new RocksDatabase(path).destroy();
-    fs.rmSync(root, { recursive: true, force: true });
-  });
+  afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
   /** One replica with all positions, in an instance of its own. */
   async function withReplica(hexBytes?: number): Promise<NodeStore> {
@@ -272,6 +268,8 @@ describe("a store on RocksDB", function () {
         const [largest = ""] = filesIn(instance(1), ending).sort((a, b) => sizeOf(b) - sizeOf(a));
         flip(largest, sizeOf(largest) >> 1);
         const store = await open(dir);
+        // If a compaction meets the damage, the last close fails, and the binding then fails this process at its exit.
+        const lastHandle = new Instance(instance(1), "");
         const failures: Fault[] = [];
         store.onFailure((why) => failures.push(why));
         assert.throws(() => countOf(store.store, rowRange(prefix, rangeOf(0, positions))), /Corruption/);
@@ -281,6 +279,7 @@ describe("a store on RocksDB", function () {
         );
         await store.close(false);
         await assertRefused(/checksum|CRC/i);
+        lastHandle.db.destroy();
       });
 
     it("refuses a store that lacks a table file", async () => {
