@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
-import { readdirSync, statSync, truncateSync } from "node:fs";
+import { copyFileSync, existsSync, readdirSync, renameSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
+import { offeredName } from "../../../../cluster/runtime/files/protocol.js";
 import { FileTransfers } from "../../../../cluster/runtime/files/transfers.js";
 import type { NatsAddress } from "../../../../cluster/runtime/nats-address.js";
+import { transfersIn } from "../../../../cluster/store/rocksdb/folder.js";
 import type { FetchProgress } from "../../../../src/base/kernel/effect.js";
 import { rowRange } from "../../../../src/data/fragment/layout.js";
 import { Bench } from "../../nats-server/support.js";
 import { eventually } from "../../store/compaction-support.js";
-import { filesIn, flip } from "../../store/rocksdb/files.js";
+import { flip, largestFileIn } from "../../store/rocksdb/files.js";
 import { durably, open, positions, prefixes, rangeOf, replicaWrite, rowsOf } from "../../store/rocksdb/workload.js";
 
 const [prefix] = prefixes;
@@ -39,7 +41,7 @@ describe("the transfer of a replica's files through NATS", function () {
     const offer = (offered = rows): void => source.transfers.offer({ kind: "offerFiles", name, rows: offered });
     const fetch = (maxBytes: number): Promise<FetchProgress> =>
       destination.transfers.fetch({ kind: "fetchFiles", source: "n1", name, maxBytes, ticket: 1 });
-    return { source, destination, offer, fetch, instance: join(source.dir, "rocksdb", "instances", "1") };
+    return { source, destination, offer, fetch, offered: join(transfersIn(source.dir), offeredName(name)) };
   }
 
   it("gives the destination the rows and entries as of the offer, and leaves no files behind", async () => {
@@ -64,9 +66,14 @@ describe("the transfer of a replica's files through NATS", function () {
       "a missing end": (file) => truncateSync(file, statSync(file).size - 100),
     }))
       it(`does not accept a ${ending} file with ${damage}`, async () => {
-        const { destination, offer, fetch, instance } = await twoNodes();
-        spoil(filesIn(instance, ending)[0] ?? "");
+        const { destination, offer, fetch, offered } = await twoNodes();
         offer();
+        await eventually(() => existsSync(offered));
+        // The file is a hard link, and the source's own compactions must not meet the damage.
+        const file = largestFileIn(offered, ending);
+        copyFileSync(file, `${file}.copy`);
+        renameSync(`${file}.copy`, file);
+        spoil(file);
         assert.ok("failure" in (await fetch(2 ** 30)));
         await eventually(() => destination.pending().length === 0);
       });

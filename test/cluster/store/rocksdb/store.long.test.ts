@@ -16,7 +16,7 @@ import { type Store, spanOf } from "../../../../src/data/fragment/store.js";
 import { SmallDisk } from "../../../../tools/lab/live/small-disk.js";
 import { must } from "../../../results.js";
 import { eventually } from "../compaction-support.js";
-import { filesIn, flip, instancesIn } from "./files.js";
+import { filesIn, flip, instancesIn, largestFileIn } from "./files.js";
 import {
   advance,
   checkDigests,
@@ -263,10 +263,8 @@ describe("a store on RocksDB", function () {
     ] as const)
       it(`returns no wrong row from a ${ending} file, stops, and refuses to reopen`, async () => {
         await (await withReplica(hexBytes)).close(true);
-        // A small file may hold only the instance's position, which is read during the open.
-        const sizeOf = (file: string): number => fs.statSync(file).size;
-        const [largest = ""] = filesIn(instance(1), ending).sort((a, b) => sizeOf(b) - sizeOf(a));
-        flip(largest, sizeOf(largest) >> 1);
+        const largest = largestFileIn(instance(1), ending);
+        flip(largest, fs.statSync(largest).size >> 1);
         const store = await open(dir);
         // If a compaction meets the damage, the last close fails, and the binding then fails this process at its exit.
         const lastHandle = new Instance(instance(1), "");
