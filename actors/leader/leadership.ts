@@ -32,6 +32,7 @@ export function enter(state: LeaderState, context: Context, replacement?: Cluste
     ticket: 0,
     sinceMs: context.nowMs,
     lastSeq: -1,
+    seenSeq: 0,
     replacement,
     isRepaired: false,
     hasReloaded: false,
@@ -46,6 +47,7 @@ export function enter(state: LeaderState, context: Context, replacement?: Cluste
 function look(state: LeaderState, leadership: Entering): Effects {
   leadership.step = "looking";
   leadership.lastSeq = -1;
+  leadership.seenSeq = state.tail.view.seq;
   leadership.ticket = state.tickets.next();
   return [
     { kind: "readStream", stream: streams.ledger(state.config.partition), ticket: leadership.ticket },
@@ -87,7 +89,9 @@ function onEndKnown(state: LeaderState, leadership: Entering, lastSeq: number, c
   if (replacement !== undefined && replacement.seq > Math.max(lastSeq, tail.view.seq))
     return replaceLedger(state, leadership, replacement);
   if (lastSeq === tail.view.seq) return awaitSnapshot(state, leadership) ?? elect(state, leadership, context);
-  if (lastSeq < tail.view.seq) return repair(state, leadership, context);
+  if (lastSeq < leadership.seenSeq) return repair(state, leadership, context);
+  // A predecessor's last append may have been stored since the end was read.
+  if (lastSeq < tail.view.seq) return retrySoon;
   // The view is behind. If a gap persists, its records are lost.
   if (tail.gapBefore === 0) leadership.sinceMs = context.nowMs;
   if (tail.gapBefore === 0 || context.nowMs - leadership.sinceMs < leaderTuning.gapTimeoutMs)

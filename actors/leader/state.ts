@@ -75,6 +75,8 @@ export type Leadership =
       ticket: Ticket;
       sinceMs: number;
       lastSeq: number;
+      /** The view's sequence before `lastSeq` was requested. Only a ledger that ends before it has lost records. */
+      seenSeq: number;
       /** A snapshot with a sequence beyond the lost records has been stored. */
       isRepaired: boolean;
       /** The view for that snapshot. */

@@ -149,6 +149,39 @@ describe("leader election", () => {
     assert.equal(late.kind, "refused");
   });
 
+  it("does not mistake a record that arrives after it has read the ledger's end for a truncation", () => {
+    const sim = new Sim();
+    sim.startMember("c1");
+    sim.startNode("n1");
+    sim.until("a node", () => sim.view().nodes.get("n1")?.state === "up");
+    const successor = sim.startMember("c2");
+    sim.pass(1000);
+    const ledger = streams.ledger(0);
+    const [append, read] = [sim.streams.append.bind(sim.streams), sim.streams.read.bind(sim.streams)];
+    let inFlight: (() => void) | undefined;
+    sim.streams.append = (stream, ...rest) => {
+      if (stream !== ledger) return append(stream, ...rest);
+      sim.streams.append = append;
+      sim.kill("c1");
+      inFlight = () => assert.equal(append(stream, ...rest).kind, "stored");
+      return { kind: "unknown" };
+    };
+    sim.streams.read = (stream, ...rest) => {
+      const outcome = read(stream, ...rest);
+      if (stream !== ledger || inFlight === undefined) return outcome;
+      sim.streams.read = read;
+      inFlight();
+      successor.pump(ledger);
+      return outcome;
+    };
+    sim.request("foreshard.control.0.admin", createTable(), () => undefined);
+    sim.until("a second leader", () => sim.elected().includes("c2"));
+    sim.pass(2000);
+    assert.deepEqual(sim.view().incidents, []);
+    assert.deepEqual(sim.elected(), ["c1", "c2"]);
+    assert.equal(sim.view().tables.size, 1);
+  });
+
   it("steps down when it cannot renew, before a successor can be elected", () => {
     const sim = new Sim();
     sim.startMember("c1");
