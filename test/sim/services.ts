@@ -26,6 +26,8 @@ export const serviceTables = ["stock", "sessions", "notes"] as const;
 
 export class Services extends ScriptedClients {
   private readonly violations: string[] = [];
+  /** The sessions whose put was not acknowledged, and may still be applied. */
+  private readonly unanswered = new Set<number>();
   private judged = 0;
   private requests = 0;
   private visits = 0;
@@ -124,17 +126,21 @@ export class Services extends ScriptedClients {
     const key = `user${client}`;
     const token = ++this.requests;
     this.ask("sessions", "put", { key, doc: { token }, ttlMs, requestId: `s${token}` }, (answer) => {
-      if (answer.kind !== "ok") return this.again(() => this.signIn(client));
-      this.look(client, key, token, this.connection.nowMs());
+      if (answer.kind === "ok") return this.look(client, key, token, this.connection.nowMs());
+      this.unanswered.add(token);
+      this.again(() => this.signIn(client));
     });
   }
 
   private look(client: number, key: string, token: number, sinceMs: number): void {
     const askedMs = this.connection.nowMs();
     this.ask("sessions", "get", { key }, (answer) => {
-      const isThere = answer.kind !== "ok" || docIn(answer.body).token === token;
+      const found = answer.kind === "ok" ? docIn(answer.body).token : token;
       if (answer.kind === "ok") this.judged++;
-      if (!isThere) return this.signOut(client, key, token);
+      // A late put has replaced the session, which therefore has not expired.
+      if (typeof found === "number" && this.unanswered.delete(found))
+        return this.look(client, key, found, this.connection.nowMs());
+      if (found !== token) return this.signOut(client, key, token);
       if (answer.kind === "ok" && !this.clocksJump && askedMs - sinceMs > longestLifeMs)
         this.violations.push(
           `a session with a TTL of ${ttlMs} ms still exists after ${Math.round(askedMs - sinceMs)} ms`,
