@@ -3,7 +3,7 @@
 
 import { decodePeerRequest, type PeerAnswer } from "../src/api/protocol/peer.js";
 import { limits } from "../src/base/config/limits.js";
-import { awaitsRaise, supports } from "../src/base/config/versions.js";
+import { supports } from "../src/base/config/versions.js";
 import type { Context } from "../src/base/kernel/context.js";
 import { dispatch, type Handlers } from "../src/base/kernel/dispatch.js";
 import type { Actor, Effects, Request } from "../src/base/kernel/effect.js";
@@ -208,7 +208,6 @@ function onTail(
     if (step === undefined) continue;
     if (!step.advanced) return step.effects;
     takeLease(state, partition);
-    if (!awaitsRaise(own.tail.view)) state.wiring.store.allowCompression?.();
     if (state.partitions.every(({ tail }) => supports(tail.view, "convertedStores")))
       state.wiring.store.allowConversion?.();
     const urgent = step.events.some(({ kind }) => awaited.has(kind)) ? armUrgent(state, context) : [];

@@ -50,7 +50,7 @@ export interface HostStats {
   readonly loopDelayMs: number;
   readonly loopDelayMaxMs: number;
   /** Only for nodes. */
-  readonly store?: StoreStats;
+  readonly store?: StoreStats & { readonly freePages: 0; readonly readers: 0 };
 }
 
 export interface Host {
@@ -125,9 +125,14 @@ async function openAndRun(spec: HostSpec, compose: Compose, log: OpenLog): Promi
 async function storeOf(spec: HostSpec, log: Log): Promise<Result<NodeStore | undefined>> {
   if (spec.role !== "node") return ok(undefined);
   const { openStore } = await import("../store/store.js");
-  const { backgroundMiBPerSecond: rate, bufferBytes } = spec;
-  const io = { bufferBytes, backgroundBytesPerSecond: rate === undefined ? undefined : rate * 2 ** 20 };
-  return openStore(join(spec.dataDir, "store"), randomUUID, spec.compaction === false ? undefined : { log }, io);
+  const { backgroundMiBPerSecond: rate, bufferBytes, mayRollBack } = spec;
+  const backgroundBytesPerSecond = rate === undefined ? undefined : rate * 2 ** 20;
+  return openStore(join(spec.dataDir, "store"), randomUUID, {
+    log,
+    mayRollBack,
+    bufferBytes,
+    backgroundBytesPerSecond,
+  });
 }
 
 async function transfersOf({ id, nats }: HostSpec, store: NodeStore | undefined): Promise<FileTransfers | undefined> {
@@ -327,7 +332,8 @@ function statsOf(spec: HostSpec, { connection, clients, store, gauges }: Open, w
     heapBytes: memory.heapUsed,
     loopDelayMs: late.loopDelayMs,
     loopDelayMaxMs: late.loopDelayMaxMs,
-    ...(store === undefined ? {} : { store: store.figures() }),
+    // Release 0.4 requires the two counts of LMDB.
+    ...(store === undefined ? {} : { store: { ...store.figures(), freePages: 0, readers: 0 } }),
   };
 }
 

@@ -16,6 +16,8 @@ export interface HostSpec extends HostSettings {
   readonly version: string;
   /** The supervisor's protocol version; absent for releases 0.1 and 0.2. */
   readonly supervisorVersion?: number;
+  /** The cluster version still allows the previous release, so a new store gets that release's format. */
+  readonly mayRollBack?: boolean;
   /** Unique among the hosts of the cluster; a validated name. */
   readonly id: string;
   /** Generated at each start of the host. */

@@ -1,5 +1,5 @@
 // Keeps a child process from inheriting open stores. LMDB opens its data file without close-on-exec, and the file's disk
-// space would then stay in use after a compaction or the removal of its node, until the child exits.
+// space would then stay in use after a conversion or the removal of its node, until the child exits.
 
 import type { IOType } from "node:child_process";
 import { closeSync, openSync, readdirSync, readlinkSync } from "node:fs";

@@ -1,4 +1,4 @@
-// Executes the effects of a host's actors in production, using NATS, LMDB, timers and threads.
+// Executes the effects of a host's actors in production, using NATS, the store, timers and threads.
 // - Every effect kind has exactly one handler.
 // - Results return as messages, never synchronously from `perform`.
 // - Messages are processed in short time slices, so that I/O and timers are not starved.
@@ -153,7 +153,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
     dueSinceMs = performance.now();
     setImmediate(turn);
   }
-  /** Delivers the result of a NATS, LMDB, timer or worker thread operation to an actor. */
+  /** Delivers the result of a NATS, store, timer or worker thread operation to an actor. */
   const answer = connection.boundary.around(
     "an I/O result",
     (actor: ActorId, message: WorldMessage | Prefetched, urgent?: boolean) => {

@@ -12,10 +12,10 @@ export const checksumBytes = sealBytes;
 export const compressedMask = 0xffffffff;
 
 /** A copy of the value, followed by its checksum. */
-export function withChecksum(key: Bytes, value: Bytes, mask = 0): Buffer {
+export function withChecksum(key: Bytes, value: Bytes): Buffer {
   const sealed = Buffer.allocUnsafe(value.length + checksumBytes);
   sealed.set(value);
-  sealed.writeInt32BE(checksum(key, value) ^ mask, value.length);
+  sealed.writeInt32BE(checksum(key, value) | 0, value.length);
   return sealed;
 }
 
@@ -25,27 +25,12 @@ export function writeChecksum(entry: Bytes, sealed: Bytes): void {
   for (let at = 0; at < checksumBytes; at++) sealed[sealed.length - 1 - at] = sum >>> (8 * at);
 }
 
-export function hasChecksum(entry: Bytes, sealed: Bytes): boolean {
-  const { length } = sealed;
-  let sum = 0;
-  for (let at = length - checksumBytes; at < length; at++) sum = (sum << 8) | (sealed[at] as number);
-  return length >= checksumBytes && crc32(entry) === sum >>> 0;
-}
-
 /** Returns a view of the value without its checksum, or undefined if it is damaged. */
 export function checkedValue(key: Bytes, sealed: Buffer, mask = 0): Bytes | undefined {
   const length = sealed.length - checksumBytes;
   if (length < 0) return undefined;
   const value = sealed.subarray(0, length);
   return (checksum(key, value) ^ mask) === sealed.readInt32BE(length) ? value : undefined;
-}
-
-/** Like `checkedValue`, for key, value and checksum in `length` contiguous bytes. Returns key and value. */
-export function checkedEntry(lent: Buffer, keyLength: number, length: number): Bytes | undefined {
-  const end = length - checksumBytes;
-  if (end < keyLength) return undefined;
-  const entry = new Uint8Array(lent.buffer, lent.byteOffset, end);
-  return crc32(entry) === lent.readUInt32BE(end) ? entry : undefined;
 }
 
 /**

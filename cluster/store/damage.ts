@@ -4,9 +4,12 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
-import { rootIn, usesRocksDb } from "./rocksdb/folder.js";
+import { lmdbFileIn, rootIn, usesRocksDb } from "./folder.js";
 
 const markName = "damaged";
+
+/** The disk has failed a read. The files may be intact. */
+export class ReadError extends Error {}
 
 export function corruptionMessage(path: string, why: string): string {
   return `${path} is damaged: ${why}. Move the node's folder away and start again: the node is rebuilt from the other replicas`;
@@ -14,7 +17,7 @@ export function corruptionMessage(path: string, why: string): string {
 
 /** The file or folder that holds the keys of the store in `dir`. */
 export function storedIn(dir: string): string {
-  return usesRocksDb(dir) ? rootIn(dir) : join(dir, "data.mdb");
+  return usesRocksDb(dir) ? rootIn(dir) : lmdbFileIn(dir);
 }
 
 /** Writes a marker file that later starts will find. */

@@ -2,13 +2,23 @@
 
 import type { Bytes } from "../../src/base/kernel/bytes.js";
 import type { ReceivedFiles } from "../../src/base/kernel/effect.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
 import type { Store, StoreEntry } from "../../src/data/fragment/store.js";
 import type { PositionRange } from "../../src/data/table/table.js";
-import type { StoreContext } from "./disk.js";
+import type { IoAccount } from "./io.js";
 import type { StoreFiles, StoreStats } from "./node-store.js";
 import type { Layer } from "./overlay.js";
 import type { Loader } from "./prefetcher.js";
 import type { StoredKeys } from "./reads.js";
+import type { Zstd } from "./zstd.js";
+
+/** What the successive engines of a store have in common. */
+export interface StoreContext {
+  readonly dir: string;
+  readonly io: IoAccount;
+  readonly zstd: Zstd;
+  onDamage(why: Fault): void;
+}
 
 /** What the running store offers for the engine's background work. */
 export interface EngineHost {
@@ -31,17 +41,11 @@ export interface Engine {
   keys(rows?: PositionRange): StoredKeys;
   salvage(layers: readonly Layer[], from: Bytes, to: Bytes): Iterable<StoreEntry>;
   loader(): Loader;
-  /** The most writes that a batch should have. */
-  maxEntries(): number;
   /** Resolves once the batch is durable. May be repeated with the same batch after a failure. */
   flush(layer: Layer, files: ReceivedFiles | undefined): Promise<void>;
-  /** True from the end of one write until the next begins. */
-  setUnchanging?(isUnchanging: boolean): void;
   /** Starts the background work that is due. It ends once the host has stopped. */
   startUpkeep(): void;
   upkeepEnded(): Promise<void>;
-  /** Pauses the work that runs on a timer. */
-  stop(): Promise<void>;
   figures(): StoreStats;
   close(): Promise<void>;
 }

@@ -1,5 +1,5 @@
-// The store's internal keys (first byte 0x01): format, id, boot count, the redo record of large range deletions,
-// compression dictionaries, and the journal of a compaction.
+// The store's internal keys (first byte 0x01): format, id and boot count. On LMDB also the redo record of large range
+// deletions, and compression dictionaries.
 
 import { crc32 } from "node:zlib";
 import type { Bytes } from "../../src/base/kernel/bytes.js";
@@ -14,21 +14,14 @@ export const bookkeeping = {
   storeId: ownKey("store-id"),
   bootCount: ownKey("boot-count"),
   redo: ownKey("redo"),
-  /** Present unless the store had many rows before it was allowed to compress them. */
-  converted: ownKey("converted"),
-  journal: ownKey("journal"),
   /** Followed by the start of a table's row keys. */
   dictionary: ownKey("dictionary"),
 } as const;
 
 /** Incremented when the layout changes so that older code must not read it. */
 const formats = { plain: "2", compressed: "3" };
-/** Written with a store's first dictionary. */
-export const compressedFormat: StoreWrite = { key: bookkeeping.format, value: Buffer.from(formats.compressed) };
-export const convertedMark: StoreWrite = { key: bookkeeping.converted, value: Buffer.of(1) };
 
 export interface Identity {
-  readonly hasCompressedRows: boolean;
   readonly storeId: string;
   readonly bootCount: number;
   /** The entries to write in order to record this boot. */
@@ -50,7 +43,7 @@ export function readIdentity(
   const storeId = textOf(read(bookkeeping.storeId)) ?? drawId();
   const bootCount = Number(textOf(read(bookkeeping.bootCount)) ?? "0") + 1;
   const entries = identityEntries({ storeId, bootCount }, format);
-  return ok({ storeId, bootCount, hasCompressedRows: format === formats.compressed, entries });
+  return ok({ storeId, bootCount, entries });
 }
 
 export function identityEntries(

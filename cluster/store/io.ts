@@ -1,5 +1,6 @@
 // Accounts for a store's disk I/O: the budget that all background reads share, and the counters for capacity and health.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { StoreIo } from "../../src/data/fragment/store.js";
 import { tuning } from "./tuning.js";
 
@@ -88,14 +89,34 @@ class Operations {
   }
 }
 
+export interface LoadOptions {
+  /** The reads are paced by the I/O budget. */
+  readonly background?: boolean;
+  /** Background reads yield to these. They do not yield to a flush, whose writes may be their own. */
+  readonly isRequested?: boolean;
+}
+
 export class IoAccount {
   cachedReads = 0;
-  readonly foregroundReads = new Operations();
-  readonly backgroundReads = new Operations();
+  private readonly foregroundReads = new Operations();
+  private readonly backgroundReads = new Operations();
   private readonly transactions = new Operations();
   private allowedMs = 0;
 
   constructor(readonly budget: IoBudget) {}
+
+  /** Runs a read that returns its size, which is known only afterwards and so delays the next one. Never rejects. */
+  async load({ background, isRequested }: LoadOptions, read: () => Promise<number>): Promise<void> {
+    const { budget } = this;
+    const delayMs = background ? budget.reserve(0) : 0;
+    if (delayMs >= 1) await sleep(delayMs);
+    const startMs = performance.now();
+    const bytes = await (background ? this.backgroundReads : this.foregroundReads).time(read()).catch(() => 0);
+    const waitedMs = performance.now() - startMs;
+    budget.observe(waitedMs);
+    if (background && bytes > tuning.background.minReadBytes) budget.reserve(bytes);
+    if (isRequested && waitedMs >= tuning.load.minDiskWaitMs) budget.contend();
+  }
 
   transaction(changes: number, writing: Promise<void>): Promise<void> {
     this.allowedMs = changes * tuning.msPerChange;

@@ -3,8 +3,6 @@
 import type { ReceivedFiles, StoreClear, StoreRead, StoreWrite } from "../../src/base/kernel/effect.js";
 import type { Fault, Result } from "../../src/base/kernel/fault.js";
 import type { Store } from "../../src/data/fragment/store.js";
-import type { CompactionStats } from "./compactor.js";
-import type { FileStats } from "./stats.js";
 
 export interface NodeStore {
   readonly store: Store;
@@ -51,8 +49,27 @@ export interface StoreFiles {
   checkpoint(rows: StoreClear, name: string): Promise<Result<void>>;
 }
 
-export interface StoreStats extends FileStats {
+export interface StoreStats {
+  readonly usedBytes: number;
+  /** Includes the write log, or LMDB's free pages. */
+  readonly fileBytes: number;
+  /** An estimate. */
+  readonly entries: number;
+  /** Zero on LMDB. */
+  readonly instances: number;
   readonly compaction: CompactionStats;
+}
+
+/** Covers the store's own rewrites too, and a conversion. */
+export interface CompactionStats {
+  readonly isRunning: boolean;
+  readonly completed: number;
+  readonly failed: number;
+  readonly reclaimedBytes: number;
+  /** What RocksDB's compactions have yet to write. */
+  readonly pendingBytes: number;
+  /** The total time for which commits have waited for a flush or a compaction. */
+  readonly writeStallMs: number;
 }
 
 /** A state of the store that another thread may open in `dir`. */

@@ -1,22 +1,34 @@
-// Answers whether the reads of actors are cached, and loads them. Buffered commits need no pages.
+// Answers whether the reads of actors are cached, and loads them. Buffered commits need no load.
 
 import type { StoreRead, StoreSpan } from "../../src/base/kernel/effect.js";
-import type { IoAccount } from "./io.js";
-import { hasClears, isBuffered, keyBytes, keyRangeOf, type Layer, unclearedParts, untouched } from "./overlay.js";
-import type { PageLoader } from "./page-loader.js";
-import type { SearchOptions } from "./page-search.js";
+import type { IoAccount, LoadOptions } from "./io.js";
+import { hasClears, isBuffered, keyBytes, keyRangeOf, type Layer, unclearedParts } from "./overlay.js";
 import { tuning } from "./tuning.js";
 
 /** The small keyspaces of `fragment/layout.ts`, which actors read without prefetching. */
 const residentKeyspaces = [0x01, 0x02, 0x04, 0x06, 0x08, 0x0b, 0x0c];
 /** Request windows and lock entries, which a node reads when it starts. */
 const startupKeyspaces = [0x03, 0x09];
-const allEntries: SearchOptions = {};
 
-export type Loader = Pick<PageLoader, "isCached" | "load">;
+/** Brings reads into an engine's cache, off the event loop. */
+export interface Loader {
+  isCached(read: StoreRead): boolean;
+  /** Never rejects: the read that follows meets the same error. */
+  load(reads: readonly StoreRead[], options: LoadOptions): Promise<void>;
+}
+
+export function inLanes<T>(items: readonly T[], task: (item: T) => Promise<void>): Promise<unknown> {
+  const [only] = items;
+  if (only !== undefined && items.length === 1) return task(only);
+  const left = items.values();
+  const lane = async (): Promise<void> => {
+    for (const item of left) await task(item);
+  };
+  return Promise.all(items.slice(0, tuning.load.lanes).map(lane));
+}
 
 export function loadStartupKeys(loader: Loader, maxBytes: number): Promise<void> {
-  return loader.load(spansOf([...residentKeyspaces, ...startupKeyspaces], maxBytes), allEntries);
+  return loader.load(spansOf([...residentKeyspaces, ...startupKeyspaces], maxBytes), {});
 }
 
 export class Prefetcher {
@@ -33,22 +45,22 @@ export class Prefetcher {
     const loader = this.loader();
     const isCached =
       read instanceof Uint8Array
-        ? loader.isCached(read, allEntries) || isBuffered(this.layers(), read)
-        : this.storedParts(read).every((part) => loader.isCached(part, this.optionsFor([part])));
+        ? loader.isCached(read) || isBuffered(this.layers(), read)
+        : this.storedParts(read).every((part) => loader.isCached(part));
     if (isCached) this.io.cachedReads++;
     return isCached;
   }
 
   async load(reads: readonly StoreRead[], background: boolean): Promise<void> {
     const parts = reads.flatMap((read) => this.storedParts(read));
-    await this.loader().load(parts, { ...this.optionsFor(parts), background, isRequested: !background });
+    await this.loader().load(parts, { background, isRequested: !background });
   }
 
-  /** Keeps the resident keyspaces cached while other pages enter the cache. */
+  /** Keeps the resident keyspaces cached while other keys enter the cache. */
   async refresh(): Promise<void> {
-    if (performance.now() - this.refreshedAtMs < tuning.cache.refreshMs) return;
+    if (performance.now() - this.refreshedAtMs < tuning.refreshMs) return;
     this.refreshedAtMs = performance.now();
-    await this.loader().load(spansOf(residentKeyspaces, this.maxResidentBytes), allEntries);
+    await this.loader().load(spansOf(residentKeyspaces, this.maxResidentBytes), {});
   }
 
   private storedParts(read: StoreRead): readonly StoreRead[] {
@@ -57,11 +69,6 @@ export class Prefetcher {
     const range = keyRangeOf(read);
     if (range.from < range.to && !hasClears(layers, range)) return [read];
     return unclearedParts(layers, range).map(({ from, to }) => ({ ...read, from: keyBytes(from), to: keyBytes(to) }));
-  }
-
-  private optionsFor(reads: readonly StoreRead[]): SearchOptions {
-    const isUntouched = reads.every((read) => read instanceof Uint8Array || untouched(this.layers(), keyRangeOf(read)));
-    return isUntouched ? allEntries : { isReplaced: (key) => isBuffered(this.layers(), key) };
   }
 }
 

@@ -4,7 +4,6 @@ import type { Bytes } from "../../src/base/kernel/bytes.js";
 import { byteText, joinBytes } from "../../src/base/kernel/bytes.js";
 import { type StoreEntry, type Visit, visitEach } from "../../src/data/fragment/store.js";
 import { bufferOf } from "./checksum.js";
-import type { Bounds, Disk, IsReplaced } from "./disk.js";
 import {
   type DiskEntry,
   hasClears,
@@ -19,15 +18,37 @@ import {
   untouched,
 } from "./overlay.js";
 
-export type StoredKeys = Pick<Disk, "get" | "range" | "walk">;
+/** A reverse read starts at the greater key, which it excludes. */
+export interface Bounds {
+  readonly start: Buffer;
+  readonly end: Buffer;
+  readonly reverse?: boolean;
+  readonly exclusiveStart?: boolean;
+  readonly inclusiveEnd?: boolean;
+}
 
-export function getIn(disk: Pick<Disk, "get">, layers: readonly Layer[], key: Bytes): Bytes | undefined {
+/** Whether a buffered commit replaces the key's value, so that damage to it does not matter. */
+export type IsReplaced = (key: Bytes) => boolean;
+
+/** The keys in an engine's files. The caller may retain what `get` and `range` return. */
+export interface StoredKeys {
+  get(key: Bytes): Bytes | undefined;
+  range(bounds: Bounds, isReplaced?: IsReplaced): Iterable<StoreEntry>;
+  walk(bounds: Bounds, visit: Visit, isReplaced?: IsReplaced): void;
+}
+
+/** For an engine whose `range` is as fast as a walk. */
+export function withWalk(keys: Omit<StoredKeys, "walk">): StoredKeys {
+  return { ...keys, walk: (bounds, visit, isReplaced) => visitEach(keys.range(bounds, isReplaced), visit) };
+}
+
+export function getIn(disk: Pick<StoredKeys, "get">, layers: readonly Layer[], key: Bytes): Bytes | undefined {
   const held = layers.every(isEmpty) ? undefined : lookUp(layers, key);
   return held === undefined ? disk.get(key) : held.value;
 }
 
 export function rangeIn(
-  disk: Pick<Disk, "range">,
+  disk: Pick<StoredKeys, "range">,
   layers: readonly Layer[],
   from: Bytes,
   to: Bytes,
@@ -39,7 +60,7 @@ export function rangeIn(
   return merge(layers, unclearedEntries(disk, layers, range, reverse), range, reverse);
 }
 
-function boundsOf(from: Buffer, to: Buffer, reverse: boolean): Bounds {
+export function boundsOf(from: Buffer, to: Buffer, reverse: boolean): Bounds {
   return reverse
     ? { start: to, exclusiveStart: true, end: from, inclusiveEnd: true, reverse: true }
     : { start: from, end: to };
@@ -47,7 +68,7 @@ function boundsOf(from: Buffer, to: Buffer, reverse: boolean): Bounds {
 
 /** Seeks past buffered range deletions, which may hide a whole fragment. */
 function* unclearedEntries(
-  disk: Pick<Disk, "range">,
+  disk: Pick<StoredKeys, "range">,
   layers: readonly Layer[],
   range: KeyRange,
   reverse: boolean,
@@ -63,7 +84,7 @@ function replacedBy(layers: readonly Layer[]): IsReplaced {
 }
 
 export function walkIn(
-  disk: Pick<Disk, "range" | "walk">,
+  disk: Pick<StoredKeys, "range" | "walk">,
   layers: readonly Layer[],
   { from, to }: { readonly from: Bytes; readonly to: Bytes },
   visit: Visit,
@@ -78,7 +99,7 @@ export function walkIn(
 
 /** Interleaves buffered writes with a walk of the disk. Only those allocate, and they are few in a large range. */
 function walkMerged(
-  disk: Pick<Disk, "walk">,
+  disk: Pick<StoredKeys, "walk">,
   layers: readonly Layer[],
   bounds: Bounds,
   texts: Iterator<string>,

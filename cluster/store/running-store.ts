@@ -11,26 +11,26 @@ import type { ReceivedFiles } from "../../src/base/kernel/effect.js";
 import { type Fault, fault } from "../../src/base/kernel/fault.js";
 import { InvariantViolation, invariant } from "../../src/base/kernel/invariant.js";
 import type { Space } from "../../src/data/fragment/store.js";
+import { deadline } from "../platform/deadline.js";
+import { ReadError } from "./damage.js";
 import type { Engine, EngineHost } from "./engine.js";
 import { freeSpaceOf, isOutOfSpace, minFreeBytes } from "./free-space.js";
 import type { Identity } from "./identity.js";
 import type { NodeStore, Snapshot } from "./node-store.js";
 import { Layer } from "./overlay.js";
-import { ReadError } from "./page-reader.js";
 import { Prefetcher } from "./prefetcher.js";
 import { getIn, rangeIn, walkIn } from "./reads.js";
-import { deadline } from "./transactions.js";
 
 /**
- * Maximum delay before buffered commits are flushed. A transaction costs a sync and nearly a page per row, so larger
- * ones are cheaper and write hot rows only once. Clients do not wait for it, because the log provides durability.
- * Reaching `fullBytes` or requesting a snapshot flushes sooner.
+ * Maximum delay before buffered commits are flushed. A flush costs a sync, so larger ones are cheaper and write hot rows
+ * only once. Clients do not wait for it, because the log provides durability. Reaching `fullBytes` or requesting a
+ * snapshot flushes sooner.
  */
 const commitEveryMs = 1000;
 const fullBytes = 12 * 1024 * 1024;
 const soonMs = 10;
-/** Maximum entries per transaction; handing them to the engine blocks the event loop. */
-const layerEntries = 24_000;
+/** A batch is copied several times on its way. The copies of a larger one would outlive the young generation. */
+const layerEntries = 4096;
 const layerBytes = 16 * 1024 * 1024;
 /**
  * Time limit on delaying disk writes for a snapshot reader (a new thread takes a second on a busy machine). A
@@ -62,7 +62,7 @@ export function runStore(
   let busy = false;
   /** A flush became due during other work on the file. */
   let isOverdue = false;
-  /** While a compaction replaces the file, the snapshot requests that wait for it. */
+  /** While the engine changes its files, the snapshot requests that wait for that. */
   let afterSwap: ((snapshot: Snapshot | Fault) => void)[] | undefined;
   let timer: NodeJS.Timeout | undefined;
   let isSoon = false;
@@ -102,11 +102,8 @@ export function runStore(
   function newest(): Layer {
     const last = layers[layers.length - 1];
     const open = last !== undefined && !snapshots.has(last) && !attachments.has(last);
-    if (open && last.writes.size < maxEntries() && last.bytes < layerBytes) return last;
+    if (open && last.writes.size < layerEntries && last.bytes < layerBytes) return last;
     return addLayer();
-  }
-  function maxEntries(): number {
-    return Math.min(layerEntries, engine.maxEntries());
   }
   function layerFor(files: ReceivedFiles): Layer {
     const last = newest();
@@ -134,7 +131,7 @@ export function runStore(
   function isFull(): boolean {
     const [first] = layers;
     return (
-      layers.length > 1 || (first !== undefined && (first.bytes > fullBytes || first.writes.size > maxEntries() * 0.75))
+      layers.length > 1 || (first !== undefined && (first.bytes > fullBytes || first.writes.size > layerEntries * 0.75))
     );
   }
   function begin(): void {
@@ -178,11 +175,9 @@ export function runStore(
   function occupy(): void {
     invariant(!busy, "the store's file has one writer at a time");
     busy = true;
-    engine.setUnchanging?.(false);
   }
   function resume(): void {
     busy = false;
-    if (!isStopped()) engine.setUnchanging?.(true);
     if (layers[0]?.empty !== false || closing) return;
     if (isOverdue) begin();
     else schedule(isFull() || isAwaited || snapshots.size > 0);
@@ -251,14 +246,12 @@ export function runStore(
   function giveUp(why: Fault): void {
     if (failure !== undefined) return;
     failure = why;
-    void engine.stop();
     for (const layer of layers) settle(layer, why);
     failSnapshots(why);
     for (const listener of listeners) listener(why);
   }
 
   context.onDamage = giveUp;
-  engine.setUnchanging?.(true);
   engine.startUpkeep();
   return {
     store: {
@@ -327,13 +320,12 @@ export function runStore(
     },
     async close(flush) {
       closing = true;
-      engine.setUnchanging?.(false);
       for (const release of [...holds]) release();
       failSnapshots(fault("UNAVAILABLE", "the store is being closed"));
       abandoned = !flush;
       clearTimeout(timer);
       const limit = deadline(closeTimeoutMs);
-      await Promise.race([Promise.all([engine.stop(), engine.upkeepEnded()]), limit.reached]);
+      await Promise.race([engine.upkeepEnded(), limit.reached]);
       await Promise.race([writing, limit.reached]);
       if (flush && failure === undefined) begin();
       await Promise.race([writing, limit.reached]);

@@ -1,18 +1,15 @@
-// Zstandard (RFC 8878) as WebAssembly. Node 20 has none built in, and its zlib takes twice as long for a row.
+// Zstandard (RFC 8878) as WebAssembly. Node 20 has none built in.
 
 import { createRequire } from "node:module";
 import { type Bytes, emptyBytes } from "../../src/base/kernel/bytes.js";
-import { tuning } from "./tuning.js";
 
 export interface Zstd {
-  compress(bytes: Bytes, dictionary?: Bytes): Bytes;
-  /** Undefined if the frame is invalid. */
+  compress(bytes: Bytes): Bytes;
+  /** Undefined if the frame is invalid. Only rows in LMDB have a dictionary. */
   expand(frame: Bytes, dictionary?: Bytes): Bytes | undefined;
 }
 
-const frameMagic = 0xfd2fb528;
-/** Frame header descriptors of a single segment whose size takes one and two bytes. */
-const [oneByteSize, twoByteSize] = [0x20, 0x60];
+const level = 1;
 
 /** Initialising the package again would invalidate its contexts, and a thread may load this module more than once. */
 const loading = Symbol.for("foreshard.zstd");
@@ -29,8 +26,7 @@ async function load(): Promise<Zstd> {
   await library.init();
   const [encoder, decoder] = [library.createCCtx(), library.createDCtx()];
   return {
-    compress: (bytes, dictionary = emptyBytes) =>
-      library.compressUsingDict(encoder, bytes, dictionary, tuning.compression.level),
+    compress: (bytes) => library.compressUsingDict(encoder, bytes, emptyBytes, level),
     expand(frame, dictionary = emptyBytes) {
       try {
         return library.decompressUsingDict(decoder, frame, dictionary);
@@ -39,11 +35,4 @@ async function load(): Promise<Zstd> {
       }
     },
   };
-}
-
-/** The size of the contents if the `length` bytes at `at` are a frame of up to 64 KiB, otherwise `length`. */
-export function expandedBytes(bytes: Buffer, at: number, length: number): number {
-  if (length < 8 || bytes.readUInt32LE(at) !== frameMagic) return length;
-  if (bytes[at + 4] === oneByteSize) return bytes.readUInt8(at + 5);
-  return bytes[at + 4] === twoByteSize ? 256 + bytes.readUInt16LE(at + 5) : length;
 }

@@ -182,6 +182,7 @@ async function bringUp(
     inner: access.value.inner,
     copies: copies.value.wanted,
     version: packageVersion(),
+    clusterVersion: guard.value.version,
   };
   const plans = [...plansOf(options, ground), ...(await heldNodes(options, ground))];
   for (const { role, id } of plans) await mkdir(folderOf(path, role, id), { recursive: true, mode: 0o700 });

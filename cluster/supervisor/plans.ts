@@ -5,7 +5,7 @@ import { logTuning } from "../../actors/leader/tuning.js";
 import { defaultVerifyRate } from "../../actors/node/verify.js";
 import { hostSettingsOf } from "../../src/api/options/derived.js";
 import { defaultTiming } from "../../src/base/config/limits.js";
-import { protocolVersion } from "../../src/base/config/versions.js";
+import { baseClusterVersion, protocolVersion } from "../../src/base/config/versions.js";
 import { defaultCopyBounds } from "../../src/data/fragment/copy-rate.js";
 import type { HostSpec, Role } from "../host/spec.js";
 import { severalServers } from "../nats-server/access.js";
@@ -33,6 +33,8 @@ export interface HostEnvironment {
   readonly inner: Readonly<Record<Role, NatsAddress>>;
   readonly copies: number;
   readonly version: string;
+  /** As far as the supervisor knows it. A new cluster has none yet, and so reports the base version. */
+  clusterVersion(): number;
 }
 
 export function plansOf(options: StartOptions, ground: HostEnvironment): HostPlan[] {
@@ -103,13 +105,16 @@ function capacityLimitOf({ capacity }: StartOptions, index: number): Pick<HostSp
 
 type Named = Pick<HostSpec, "role" | "id" | "zone" | "incarnation" | "capacityLimit">;
 
-function specOf(options: StartOptions, { dataDir, inner, copies, version }: HostEnvironment, named: Named): HostSpec {
+function specOf(options: StartOptions, ground: HostEnvironment, named: Named): HostSpec {
+  const { dataDir, inner, copies, version } = ground;
+  const clusterVersion = ground.clusterVersion();
   const managedServers = options.nats === undefined ? dataDir.facts.natsServers : 0;
   return {
     ...hostSettingsOf(options),
     ...named,
     version,
     supervisorVersion: protocolVersion,
+    mayRollBack: clusterVersion < protocolVersion && (clusterVersion > baseClusterVersion || options.holdVersion),
     weight: 1,
     nats: inner[named.role],
     dataDir: folderOf(dataDir.path, named.role, named.id),

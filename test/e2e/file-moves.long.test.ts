@@ -1,7 +1,7 @@
 // Real nodes with stores on RocksDB move a fragment as files, under writes. The stores are new, or were converted.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { MoveInfo } from "../../cluster/client/index.js";
 import { until } from "../../cluster/nats-server/until.js";
@@ -12,7 +12,7 @@ import { GuardedCluster } from "./guarded-cluster.js";
 
 const [rows, colours] = [4000, 7];
 const nodes = ["n1", "n2", "n3"];
-const environment = { FORESHARD_STORE: "rocksdb", FORESHARD_STORE_INSTANCE_BYTES: String(256 * 1024) };
+const environment = { FORESHARD_STORE_INSTANCE_BYTES: String(256 * 1024) };
 
 describe("moves between new stores on RocksDB", function () {
   movesBetweenStores.call(this, false);
@@ -34,8 +34,8 @@ function movesBetweenStores(this: Mocha.Suite, areConverted: boolean): void {
   }
 
   before(async () => {
-    if (!areConverted) Object.assign(process.env, environment);
-    await guarded.begin({ nodes: 3, isolation: "processes" });
+    Object.assign(process.env, environment);
+    await guarded.begin({ nodes: 3, isolation: "processes", holdVersion: areConverted });
     const { admin } = guarded.client;
     await admin.setPolicy({ mode: "static" });
     await admin.createTable({ name: "rows", key: "number", partitioning: "range", replicas: 2 });
@@ -67,8 +67,9 @@ function movesBetweenStores(this: Mocha.Suite, areConverted: boolean): void {
   }
 
   async function convertUnderWrites(): Promise<void> {
-    Object.assign(process.env, environment);
-    await guarded.restart();
+    const storeOf = (node: string) => readdirSync(join(guarded.cluster.dataDir, "nodes", node, "store")).sort();
+    assert.deepEqual(nodes.map(storeOf), Array(nodes.length).fill(["data.mdb", "lock.mdb"]));
+    await guarded.client.admin.releaseVersion();
     await writeUntil(async () =>
       nodes.every((node) => logOf(node).some((line) => line.includes("conversionFinished"))),
     );

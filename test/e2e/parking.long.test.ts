@@ -2,9 +2,10 @@
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { readFile, rename, rm, truncate, utimes, writeFile } from "node:fs/promises";
+import { readFile, rename, rm, truncate, utimes } from "node:fs/promises";
 import { join } from "node:path";
 import { until } from "../../cluster/nats-server/until.js";
+import { flip, largestFileIn } from "../cluster/store/rocksdb/files.js";
 import { hangMs } from "../hang.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
@@ -17,7 +18,7 @@ describe("a node that returns after scale-in", function () {
   const cluster = new GuardedCluster();
   const expected = new Map<number, number>();
   const parkedFolder = (of: GuardedCluster): string => join(of.cluster.dataDir, "parked", "n2");
-  const parkedFile = (of = cluster): string => join(parkedFolder(of), "store", "data.mdb");
+  const parkedFile = (): string => largestFileIn(parkedFolder(cluster), ".sst");
 
   before(async () => {
     await cluster.begin(options);
@@ -35,7 +36,7 @@ describe("a node that returns after scale-in", function () {
     await admin.setPolicy({ scaling: { leastNodes: count, mostNodes: count } });
     const isThere = async (): Promise<boolean> => {
       const { nodes } = await info.nodes();
-      const isSettled = count === 1 ? existsSync(parkedFile(scaled)) : (await info.moves()).length === 0;
+      const isSettled = count === 1 ? existsSync(parkedFolder(scaled)) : (await info.moves()).length === 0;
       return isSettled && nodes.length === count && nodes.every(({ replicas }) => replicas >= 6);
     };
     assert.ok(await until(isThere, 80_000, 100), `${count} nodes: ${scaled.notices.slice(-4)}`);
@@ -71,16 +72,14 @@ describe("a node that returns after scale-in", function () {
 
   it("reports damaged rows and copies them again", async () => {
     await scaleTo(1);
-    const file = await readFile(parkedFile());
-    for (let at = file.indexOf(marker); at >= 0; at = file.indexOf(marker, at)) file.write("A", at);
-    await writeFile(parkedFile(), file);
+    flip(parkedFile(), (await readFile(parkedFile())).indexOf(marker));
     await scaleTo(2);
     assert.deepEqual([await rowsOf("rows"), new Set(await incidents())], [expected, new Set(["parkedDamaged"])]);
   });
 
   it("starts empty if its store cannot be opened", async () => {
     await scaleTo(1);
-    await truncate(parkedFile(), 5000);
+    await truncate(parkedFile(), 500);
     await scaleTo(2);
     assert.ok(cluster.notices.some((notice) => notice.includes("the parked folder of n2 is unusable")));
     await waitForIncident("parkedDamaged", /folder of n2.* unusable/);

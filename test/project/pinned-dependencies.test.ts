@@ -10,7 +10,7 @@ const read = (...path: string[]): string => readFileSync(join(root, ...path), "u
 
 /** Uses that an import does not reveal. */
 const hiddenUses = {
-  lmdb: "its file format is decoded, and free pages are zeroed",
+  lmdb: "the header of its file is decoded",
   msgpackr: "its entry point without the addon must export the decoder, and share the addon with the main one",
   uplot: "files beside its entry point are served",
   "ical.js": "the raw values of its parser are read",

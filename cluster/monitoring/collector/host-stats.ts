@@ -7,12 +7,19 @@ import { valueOfJson } from "../../../src/base/kernel/json-text.js";
 import type { Connection } from "../../runtime/connection.js";
 
 const count = z.number();
-const compaction = z.object({ isRunning: z.boolean(), completed: count, failed: count, reclaimedBytes: count });
+const compaction = z.object({
+  isRunning: z.boolean(),
+  completed: count,
+  failed: count,
+  reclaimedBytes: count,
+  pendingBytes: count.default(0),
+  writeStallMs: count.default(0),
+});
 const store = z.object({
   usedBytes: count,
   fileBytes: count,
-  freePages: count,
   entries: count,
+  instances: count.default(0),
   readers: count,
   compaction: compaction.optional(),
 });

@@ -30,7 +30,7 @@ export const incidentMeanings: Readonly<Record<string, { readonly is: string; re
   },
   replicaRepaired: { is: "A replica that differed from the majority was replaced", cure: "" },
   compactionFailed: {
-    is: "A node could not return unused disk space",
+    is: "A node could not convert or compact its store",
     cure: "free space on its disk, or check its host.log",
   },
   compactionInterrupted: { is: "A compaction was interrupted", cure: "" },

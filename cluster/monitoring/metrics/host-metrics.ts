@@ -1,4 +1,4 @@
-// Metrics of processes, threads, LMDB and JetStream.
+// Metrics of processes, threads, stores and JetStream.
 
 import type { HostStatistics } from "../collector/host-stats.js";
 import type { ClusterMonitor } from "../collector/monitor.js";
@@ -23,14 +23,27 @@ export function hostMetrics({ gauge, counter }: MetricSet, monitor: ClusterMonit
   const read = counter("foreshard_node_read_bytes_total", "Bytes read from disk", ["node"]);
   const written = counter("foreshard_node_written_bytes_total", "Bytes written to disk", ["node"]);
   const lost = counter("foreshard_node_samples_lost_total", "Load samples not delivered", ["node"]);
-  const waiting = gauge("foreshard_lmdb_waiting_bytes", "Bytes not yet flushed", ["node"]);
-  const used = gauge("foreshard_lmdb_used_bytes", "Bytes of LMDB pages in use", ["node"]);
-  const file = gauge("foreshard_lmdb_file_bytes", "LMDB file size, including free pages", ["node"]);
-  const entries = gauge("foreshard_lmdb_entries", "LMDB entries", ["node"]);
-  const readers = gauge("foreshard_lmdb_readers", "Open read transactions", ["node"]);
-  const compacting = gauge("foreshard_lmdb_compacting", "1 while the store is being compacted", ["node"]);
-  const compactions = counter("foreshard_lmdb_compactions_total", "Compactions of the store", ["node", "result"]);
-  const reclaimed = counter("foreshard_lmdb_reclaimed_bytes_total", "Disk space returned by compaction", ["node"]);
+  /** Up to release 0.4, a store's metrics were named after LMDB. */
+  const aliased = (define: typeof gauge, name: string, help: string, labels = ["node"]): ReturnType<typeof gauge> => {
+    const own = `foreshard_store_${name}`;
+    const both = [define(own, help, labels), define(`foreshard_lmdb_${name}`, `Alias of ${own}`, labels)];
+    return (...sample) => {
+      for (const set of both) set(...sample);
+    };
+  };
+  const waiting = aliased(gauge, "waiting_bytes", "Bytes not yet flushed");
+  const used = aliased(gauge, "used_bytes", "Bytes of stored keys and values");
+  const file = aliased(gauge, "file_bytes", "Size of the store's files");
+  const entries = aliased(gauge, "entries", "Estimated number of stored keys");
+  const readers = gauge("foreshard_lmdb_readers", "Always 0 since release 0.5", ["node"]);
+  const compacting = aliased(gauge, "compacting", "1 while the store is being rewritten or converted");
+  const compactions = aliased(counter, "compactions_total", "Instances compacted or deleted", ["node", "result"]);
+  const reclaimed = aliased(counter, "reclaimed_bytes_total", "Disk space that they returned");
+  const instances = gauge("foreshard_store_instances", "Open RocksDB instances; 0 until the conversion", ["node"]);
+  const pending = gauge("foreshard_store_pending_compaction_bytes", "Bytes that compactions have yet to write", [
+    "node",
+  ]);
+  const stalled = counter("foreshard_store_write_stall_seconds_total", "Time that writes waited for those", ["node"]);
   const storage = gauge("foreshard_jetstream_storage_bytes", "Bytes stored by JetStream for this account");
   const consumers = gauge("foreshard_jetstream_consumers", "JetStream consumers of this account");
   const calls = counter("foreshard_jetstream_api_calls_total", "API calls");
@@ -63,7 +76,10 @@ export function hostMetrics({ gauge, counter }: MetricSet, monitor: ClusterMonit
     file(store.fileBytes, { node: host });
     entries(store.entries, { node: host });
     readers(store.readers, { node: host });
+    instances(store.instances, { node: host });
     if (store.compaction === undefined) return;
+    pending(store.compaction.pendingBytes, { node: host });
+    stalled(store.compaction.writeStallMs / 1000, { node: host });
     compacting(store.compaction.isRunning ? 1 : 0, { node: host });
     compactions(store.compaction.completed, { node: host, result: "completed" });
     compactions(store.compaction.failed, { node: host, result: "failed" });

@@ -148,8 +148,7 @@ async function readAll(folder: string): Promise<void> {
   const instance = new Instance(folder, "", { readOnly: true, noBlockCache: true });
   try {
     let keys = 0;
-    for (const _entry of instance.scan({ from: "", to: "\xff" }, { isBulk: true, keysOnly: true }))
-      if (++keys % keysPerTurn === 0) await turnPassed();
+    for (const _key of instance.readAll()) if (++keys % keysPerTurn === 0) await turnPassed();
   } finally {
     instance.close();
   }

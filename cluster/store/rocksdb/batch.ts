@@ -10,6 +10,8 @@ export interface Change {
   readonly erased: KeyRange[];
   readonly keys: Bytes[];
   readonly values: (Bytes | null)[];
+  /** The size of the deleted keys' values, as far as it is known. It is not logged. */
+  deletedBytes?: number;
 }
 
 export class Batch {

@@ -1,15 +1,50 @@
 // Maintains the range digests of a store on RocksDB (`fragment/digest-buckets.ts`), on its writing thread.
 
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import * as z from "zod";
 import { type Bytes, byteText } from "../../../src/base/kernel/bytes.js";
 import type { StoreWrite } from "../../../src/base/kernel/effect.js";
 import type { Hash } from "../../../src/base/kernel/hash.js";
+import { valueOfJson } from "../../../src/base/kernel/json-text.js";
 import { allRows, DigestBuckets } from "../../../src/data/fragment/digest-buckets.js";
 import { rowKeyspace } from "../../../src/data/fragment/layout.js";
-import { bucketRange } from "../../../src/data/fragment/range-digests.js";
-import { bucketSize } from "../digests.js";
+import { bucketRange, decodeBucket, RangeDigest, type StoredBucket } from "../../../src/data/fragment/range-digests.js";
 import { type KeyRange, keyBytes, keyRangeOf, type Layer, subtract } from "../overlay.js";
+import { headLength } from "./extents.js";
 import type { InstanceKeys } from "./stored-keys.js";
 import { tuning } from "./tuning.js";
+
+/** The synced files of an instance, which are to hold these rows. */
+export interface Attachment {
+  readonly folder: string;
+  readonly rows: KeyRange;
+}
+
+/** A checkpoint's buckets, so that its next store need not read the rows. The bounds are positions, or null for the end. */
+const exported = z.array(z.tuple([z.string(), z.string().nullable(), z.number(), z.number(), z.coerce.bigint()]));
+const exportedName = "digests.json";
+
+export function exportBuckets(keys: InstanceKeys, rows: KeyRange, folder: string): void {
+  const buckets = [...keys.range(keyRangeOf(bucketRange(boundsOf(rows))), {})]
+    .flatMap((entry) => decodeBucket(entry) ?? [])
+    .map((bucket) => ({ ...keyRangeOf(bucket), ...bucket.digest }))
+    .filter(({ to }) => to <= rows.to)
+    .map(({ from, to, rows: count, bytes, sum }) => {
+      return [from.slice(headLength), to === rows.to ? null : to.slice(headLength), count, bytes, String(sum)];
+    });
+  writeFileSync(join(folder, exportedName), JSON.stringify(buckets));
+}
+
+/** Without the file, as when a flush is repeated after the folder was renamed, the buckets are computed from the rows. */
+function importBuckets({ folder, rows }: Attachment): StoredBucket[] {
+  const [head, path] = [rows.from.slice(0, headLength), join(folder, exportedName)];
+  const buckets = exported.safeParse(existsSync(path) && valueOfJson(readFileSync(path, "utf8"))).data ?? [];
+  return buckets.map(([from, to, count, bytes, sum]) => ({
+    ...boundsOf({ from: head + from, to: to === null ? rows.to : head + to }),
+    digest: new RangeDigest(count, bytes, sum),
+  }));
+}
 
 /** `cleared` names the deleted ranges whose keys are still stored. */
 export class Digests {
@@ -18,7 +53,7 @@ export class Digests {
   private isCurrent = false;
 
   constructor(hash: Hash) {
-    this.buckets = new DigestBuckets(hash, bucketSize);
+    this.buckets = new DigestBuckets(hash);
   }
 
   /** Reads the stored buckets, unless the last result of `update` or `scan` was logged. */
@@ -31,12 +66,12 @@ export class Digests {
     this.isCurrent = true;
   }
 
-  /** The writes to log with a batch. `attached` names rows that it adds as files. */
+  /** The writes to log with a batch. It adds the rows of `attached` as files. */
   async update(
     keys: InstanceKeys,
     cleared: readonly KeyRange[],
     { writes, clears }: Layer,
-    attached: KeyRange | undefined,
+    attached: Attachment | undefined,
   ): Promise<StoreWrite[]> {
     const { buckets } = this;
     this.load(keys);
@@ -44,8 +79,7 @@ export class Digests {
     buckets.applyRequests();
     if (!buckets.isActive) return [];
     for (const range of clears) buckets.clear(boundsOf(range));
-    if (attached !== undefined) buckets.rebuild(boundsOf(attached));
-    buckets.applyRequests();
+    if (attached !== undefined) buckets.adopt(boundsOf(attached.rows), importBuckets(attached));
     const deleted = [...cleared, ...clears].filter((range) => range.to > byteText(allRows.from));
     const loadOld = (key: Bytes): Promise<Bytes | undefined> | Bytes | undefined => {
       const text = deleted.length === 0 ? "" : byteText(key);

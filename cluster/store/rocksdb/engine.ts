@@ -6,23 +6,21 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Bytes, byteText, emptyBytes } from "../../../src/base/kernel/bytes.js";
 import type { ReceivedFiles, StoreClear } from "../../../src/base/kernel/effect.js";
 import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
-import { InvariantViolation } from "../../../src/base/kernel/invariant.js";
+import { InvariantViolation, invariant } from "../../../src/base/kernel/invariant.js";
 import { indexKey } from "../../../src/data/fragment/layout.js";
 import type { Store, StoreEntry } from "../../../src/data/fragment/store.js";
 import type { PositionRange } from "../../../src/data/table/table.js";
-import { markDamage } from "../damage.js";
-import type { StoreContext } from "../disk.js";
+import { markDamage, ReadError } from "../damage.js";
 import { diskSpaceOf } from "../disk-space.js";
-import type { Engine, EngineHost } from "../engine.js";
+import type { Engine, EngineHost, StoreContext } from "../engine.js";
+import { rootIn, transfersIn } from "../folder.js";
 import { isOutOfSpace } from "../free-space.js";
 import { packRedo } from "../identity.js";
 import type { StoreFiles, StoreStats } from "../node-store.js";
 import { keyRangeOf, Layer } from "../overlay.js";
-import { ReadError } from "../page-reader.js";
 import { rangeIn, type StoredKeys } from "../reads.js";
 import { ModuleThreads } from "../threads.js";
 import { shared, tablesOf } from "./extents.js";
-import { rootIn, transfersIn } from "./folder.js";
 import { Damage, Instance, instanceFolder, isDamage } from "./instance.js";
 import type { Closing } from "./instances.js";
 import { filesOf } from "./layout.js";
@@ -65,7 +63,7 @@ export class RocksDbEngine implements Engine {
         void this.indexFields.push([byteText(indexKey(prefix, index, emptyBytes, emptyBytes)), fieldCount]),
       diskSpace: diskSpaceOf(dir, {
         fileBytes: () => this.figures().fileBytes,
-        usage: () => ({ usedBytes: this.usedBytes, isSettled: this.cleared.empty && !this.status?.isRearranging }),
+        usage: () => ({ usedBytes: this.usedBytes, isSettled: this.cleared.empty && !this.isRearranging }),
       }),
     };
     this.files = {
@@ -93,10 +91,6 @@ export class RocksDbEngine implements Engine {
     return this.instanceLoader;
   }
 
-  maxEntries(): number {
-    return tuning.maxBatchEntries;
-  }
-
   async flush(layer: Layer, files: ReceivedFiles | undefined): Promise<void> {
     const attachment = files && { folder: join(this.files.transfersDir, files.name), rows: keyRangeOf(files.rows) };
     const flushed = this.call(() => {
@@ -116,13 +110,9 @@ export class RocksDbEngine implements Engine {
     await this.upkeep;
   }
 
-  async stop(): Promise<void> {}
-
   figures(): StoreStats {
-    const { usedBytes, status } = this;
-    const compaction = { isRunning: status?.isRearranging ?? false, completed: 0, failed: 0, reclaimedBytes: 0 };
-    const fileBytes = usedBytes + (status?.logBytes ?? 0);
-    return { usedBytes, fileBytes, freePages: 0, entries: status?.keys ?? 0, readers: 0, compaction };
+    invariant(this.status !== undefined, "an engine is opened before it is used");
+    return this.status.stats;
   }
 
   /** The writing thread closes last, because closing the last handle waits for a flush. */
@@ -134,8 +124,12 @@ export class RocksDbEngine implements Engine {
     await this.writer.close();
   }
 
+  get isRearranging(): boolean {
+    return this.status?.isRearranging === true;
+  }
+
   private get usedBytes(): number {
-    return this.status?.usedBytes ?? 0;
+    return this.status?.stats.usedBytes ?? 0;
   }
 
   private get isUpkeepDue(): boolean {

@@ -2,8 +2,9 @@
 // - An instance of one table stores its keys without the table's prefix, so that its files can serve any table.
 // - RocksDB's own write-ahead log is off, because the store has one for all instances (`write-log.ts`).
 
+import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { constants, RocksDatabase, type RocksDatabaseOptions, Transaction } from "@harperfast/rocksdb-js";
+import { constants, RocksDatabase, type RocksDatabaseOptions, registryStatus, Transaction } from "#rocksdb";
 import { allocate, type Bytes } from "../../../src/base/kernel/bytes.js";
 import type { StoreEntry } from "../../../src/data/fragment/store.js";
 import { type KeyRange, keyBytes } from "../overlay.js";
@@ -32,6 +33,34 @@ export function configure(blockCacheBytes: number): void {
 
 export function instanceFolder(root: string, id: number): string {
   return join(root, "instances", String(id));
+}
+
+const keptEnding = ".kept";
+
+/**
+ * Lets this process open the instances in `folder` again after their close has failed, as on a full disk. The binding
+ * refuses that until they are destroyed, so their files are moved aside meanwhile. The write log has what they lack.
+ */
+export function releaseUnclosed(folder: string): void {
+  const unclosed = new Set(registryStatus().flatMap(({ path, closeError }) => (closeError === undefined ? [] : path)));
+  for (const name of new Set(readdirSync(folder).map((found) => found.replace(keptEnding, "")))) {
+    const path = join(folder, name);
+    if (unclosed.has(path) && !existsSync(path + keptEnding)) renameSync(path, path + keptEnding);
+    if (unclosed.has(path)) destroyUnclosed(path);
+    if (!existsSync(path + keptEnding)) continue;
+    rmSync(path, { recursive: true, force: true });
+    renameSync(path + keptEnding, path);
+  }
+}
+
+function destroyUnclosed(path: string): void {
+  const db = new RocksDatabase(path);
+  try {
+    db.open();
+  } catch {
+    // Only a handle that has tried to open an instance may destroy it.
+  }
+  db.destroy();
 }
 
 const errorsOnly = 3;
@@ -147,6 +176,11 @@ export class Instance {
     }
   }
 
+  /** Reads every block, and so throws at any damage. Yields after each key. */
+  *readAll(): Generator<unknown> {
+    yield* this.scan({ from: "", to: "\xff" }, { isBulk: true, keysOnly: true });
+  }
+
   /** A null value deletes its key. Blocks during a write stall. */
   write(keys: readonly Bytes[], values: readonly (Bytes | null)[]): void {
     this.resume();
@@ -173,6 +207,10 @@ export class Instance {
   get fileBytes(): number {
     const sizes = ["rocksdb.live-sst-files-size", "rocksdb.live-blob-file-size"];
     return sizes.reduce((sum, name) => sum + (this.db.getDBIntProperty(name) ?? 0), 0);
+  }
+
+  get pendingCompactionBytes(): number {
+    return this.db.getDBIntProperty("rocksdb.estimate-pending-compaction-bytes") ?? 0;
   }
 
   get estimatedKeys(): number {

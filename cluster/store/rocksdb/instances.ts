@@ -11,7 +11,7 @@ import { renameDurably, syncFolder } from "../../platform/durable-file.js";
 import { keyBytes } from "../overlay.js";
 import { type Batch, type Change, type LoggedChange, packChanges, unpackChanges } from "./batch.js";
 import { shared } from "./extents.js";
-import { Damage, Instance, instanceFolder } from "./instance.js";
+import { Damage, Instance, instanceFolder, releaseUnclosed } from "./instance.js";
 import { type Sizing, tuning } from "./tuning.js";
 import { WriteLog } from "./write-log.js";
 
@@ -22,7 +22,8 @@ interface Open {
   buffered: { bytes: number; readonly since: number } | undefined;
   /** The first record of the flushes that are running. */
   readonly flushing: number[];
-  tombstones: number;
+  /** The deletions since the last compaction that the store has asked for, and what they have left in the files. */
+  litter: { keys: number; bytes: number };
 }
 
 export type Closing = "keep" | "destroy";
@@ -42,6 +43,8 @@ export class Instances {
   private flush: Promise<unknown> | undefined;
   private compaction: Promise<unknown> | undefined;
   private isClosed = false;
+  /** A dropped instance counts as a compaction. */
+  readonly counts = { completed: 0, failed: 0, reclaimedBytes: 0, writeStallMs: 0 };
 
   constructor(
     private readonly root: string,
@@ -61,6 +64,10 @@ export class Instances {
     return this.log.bytes;
   }
 
+  get isCompacting(): boolean {
+    return this.compaction !== undefined;
+  }
+
   /** Includes the buffered changes. */
   bytesOf(id: number): number {
     const { instance, buffered } = this.openOf(id);
@@ -73,12 +80,13 @@ export class Instances {
 
   /** `tablesIn` reads from the shared instance which others exist. Folders that it does not name are deleted. */
   async recover(tablesIn: (instance: Instance) => ReadonlyMap<number, string>): Promise<void> {
+    const folder = dirname(instanceFolder(this.root, shared));
+    releaseUnclosed(folder);
     const first = this.add(shared, "");
     this.replay((id) => id === shared);
     if (Math.floor(this.openOf(shared).applied) !== this.log.last)
       throw new Damage("the end of the write log is missing");
     const tables = tablesIn(first);
-    const folder = dirname(instanceFolder(this.root, shared));
     for (const name of readdirSync(folder))
       if (Number(name) !== shared && !tables.has(Number(name))) rmSync(join(folder, name), { recursive: true });
     for (const [id, table] of tables) {
@@ -91,6 +99,9 @@ export class Instances {
       if (applied < written) throw new Damage(`instance ${id} ends before record ${written}`);
       if (Math.floor(applied) > this.log.last) throw new Damage("the end of the write log is missing");
     }
+    // Reads will assume that a small store is cached.
+    if (this.sum((id) => this.bytesOf(id)) <= tuning.cachedStoreBytes)
+      for (const { instance } of this.open.values()) for (const _key of instance.readAll());
     for (const created of [folder, this.root]) await syncFolder(created);
   }
 
@@ -99,7 +110,13 @@ export class Instances {
     const instance = new Instance(instanceFolder(this.root, id), table);
     // The next write reports the error.
     instance.db.on("error", () => undefined);
-    this.open.set(id, { instance, applied: instance.applied, buffered: undefined, flushing: [], tombstones: 0 });
+    this.open.set(id, {
+      instance,
+      applied: instance.applied,
+      buffered: undefined,
+      flushing: [],
+      litter: { keys: 0, bytes: 0 },
+    });
     return instance;
   }
 
@@ -123,7 +140,10 @@ export class Instances {
 
   /** Closes the handles of all threads, and deletes the files. */
   drop(id: number): void {
-    this.open.get(id)?.instance.db.destroy();
+    const instance = this.open.get(id)?.instance;
+    if (instance === undefined) return;
+    this.countCompaction(instance.fileBytes);
+    instance.db.destroy();
     this.open.delete(id);
   }
 
@@ -147,7 +167,10 @@ export class Instances {
       this.apply(this.openOf(next.instance), next, this.log.last);
       this.unapplied.pop();
     }
-    for (let due = this.dueForFlush(1.5); due !== undefined; due = this.dueForFlush(1.5)) await this.flushOne(due);
+    for (let due = this.dueForFlush(1.5); due !== undefined; due = this.dueForFlush(1.5)) {
+      const countStall = this.beginStall();
+      await this.flushOne(due).finally(countStall);
+    }
     this.relieve();
   }
 
@@ -156,10 +179,7 @@ export class Instances {
     for (const [id, change] of batch.changes) this.apply(this.openOf(id), change, undefined);
   }
 
-  /**
-   * Errors are ignored, because the write log has all changes. But after one, this process can use the instance's path
-   * again only if it has destroyed the instance.
-   */
+  /** Errors are ignored, because the write log has all changes. */
   async close(how: Closing): Promise<void> {
     this.isClosed = true;
     await this.flush;
@@ -191,20 +211,26 @@ export class Instances {
   }
 
   /** Applying a change again, wholly or in part, gives the same result. */
-  private apply(open: Open, { erased, keys, values }: Change, record: number | undefined): void {
+  private apply(open: Open, { erased, keys, values, deletedBytes = 0 }: Change, record: number | undefined): void {
     open.buffered ??= { bytes: 0, since: record ?? this.log.last };
+    open.litter.bytes += deletedBytes;
     const { instance, buffered } = open;
     const write = (some: readonly Bytes[], theirs: readonly (Bytes | null)[]): void => {
       for (const [at, key] of some.entries()) {
         buffered.bytes += key.length + (theirs[at]?.length ?? 0) + tuning.entryOverheadBytes;
-        if (!theirs[at]) open.tombstones++;
+        if (!theirs[at]) open.litter.keys++;
       }
-      if (some.length > 0) instance.write(some, theirs);
+      if (some.length === 0) return;
+      const countStall = instance.db.isWriteStalled() ? this.beginStall() : undefined;
+      instance.write(some, theirs);
+      countStall?.();
     };
     const found: Bytes[] = [];
     for (const range of erased)
-      for (const { key } of instance.scan(range, { isBulk: true, keysOnly: true }))
+      for (const { key, value } of instance.scan(range, { isBulk: true })) {
+        open.litter.bytes += value.length;
         if (found.push(key) === keysPerTransaction) write(found.splice(0), []);
+      }
     write(found, []);
     write(keys, values);
     if (record === undefined) return;
@@ -237,16 +263,38 @@ export class Instances {
         .then(() => this.relieve())
         .catch(() => undefined);
     const littered = [...this.open.values()].find((open) => this.isLittered(open));
-    if (littered !== undefined && this.compaction === undefined) {
-      littered.tombstones = 0;
-      const ended = (): undefined => (this.compaction = undefined);
-      this.compaction = littered.instance.db.compact().then(ended, ended);
+    if (littered !== undefined) this.compaction ??= this.compact(littered).finally(() => (this.compaction = undefined));
+  }
+
+  private async compact(open: Open): Promise<void> {
+    const { instance } = open;
+    const before = instance.fileBytes;
+    open.litter = { keys: 0, bytes: 0 };
+    try {
+      await instance.db.compact();
+      this.countCompaction(before - instance.fileBytes);
+    } catch {
+      this.counts.failed++;
     }
   }
 
+  private countCompaction(reclaimedBytes: number): void {
+    this.counts.completed++;
+    this.counts.reclaimedBytes += Math.max(0, reclaimedBytes);
+  }
+
+  /** Returns the function that ends it. */
+  private beginStall(): () => void {
+    const startMs = performance.now();
+    return () => {
+      this.counts.writeStallMs += performance.now() - startMs;
+    };
+  }
+
   /** A compaction rewrites the whole instance, so it waits until a large part of that is deleted. */
-  private isLittered({ instance, tombstones }: Open): boolean {
-    return tombstones >= tuning.tombstonesToCompact && tombstones > instance.estimatedKeys / 2;
+  private isLittered({ instance, litter: { keys, bytes } }: Open): boolean {
+    if (keys >= tuning.litter.keys && keys > instance.estimatedKeys / 2) return true;
+    return bytes >= tuning.litter.bytes && bytes > instance.fileBytes / 2;
   }
 
   private async flushOne(open: Open): Promise<void> {

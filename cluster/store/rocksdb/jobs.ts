@@ -57,7 +57,10 @@ export class Trim {
   nextSlice(keys: InstanceKeys, { extents }: Layout, sizing: Sizing): Slice {
     const read = (range: KeyRange) => keys.instanceOf(this.instance).scan(range, { isBulk: true });
     return sliceOf(this.left, read, sizing, (entry, batch) => {
-      if (ownerOf(extents, rowOfStored(entry)) !== this.instance) batch.put(this.instance, entry.key, undefined);
+      if (ownerOf(extents, rowOfStored(entry)) === this.instance) return;
+      const change = batch.changeOf(this.instance);
+      change.deletedBytes = (change.deletedBytes ?? 0) + entry.value.length;
+      batch.put(this.instance, entry.key, undefined);
     });
   }
 }

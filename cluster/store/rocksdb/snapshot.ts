@@ -4,27 +4,20 @@ import { type Bytes, byteText } from "../../../src/base/kernel/bytes.js";
 import { metadataKey, rowRange } from "../../../src/data/fragment/layout.js";
 import { decodeReplicaMetadata } from "../../../src/data/fragment/replica.js";
 import { markDamage } from "../damage.js";
+import { rootIn } from "../folder.js";
 import { keyRangeOf, Layer } from "../overlay.js";
 import type { StoredKeys } from "../reads.js";
 import { ownersOf, shared, tableOf } from "./extents.js";
-import { rootIn } from "./folder.js";
 import { Instance, instanceFolder, isDamage } from "./instance.js";
 import { readLayout } from "./layout.js";
 import { InstanceKeys, storedKeysOf } from "./stored-keys.js";
 
-export interface ReplicaSnapshot {
-  readonly keys: StoredKeys;
-  /** The deleted ranges whose keys are still stored. */
-  readonly cleared: Layer;
-  close(): void;
-}
-
-/** The store must not change during this call. Reads fail once it has dropped one of the replica's instances. */
-export function openSnapshot(dir: string, fragment: number): ReplicaSnapshot {
+/**
+ * The store must not change until `read` is called. Reads fail once it has dropped one of the replica's instances.
+ * `cleared` has the deleted ranges whose keys are still stored.
+ */
+export function withSnapshot<T>(dir: string, fragment: number, read: (keys: StoredKeys, cleared: Layer) => T): T {
   const handles = new Map<number, Instance>();
-  function close(): void {
-    for (const handle of handles.values()) if (handle.db.isOpen()) handle.close();
-  }
   function freeze(id: number, table: string): Instance {
     const handle = new Instance(instanceFolder(rootIn(dir), id), table);
     handles.set(id, handle);
@@ -44,10 +37,9 @@ export function openSnapshot(dir: string, fragment: number): ReplicaSnapshot {
     const layer = new Layer();
     layer.clears.push(...cleared);
     const keys = new InstanceKeys(extents, (id) => handles.get(id) ?? failed(new Error("it read another replica")));
-    return { keys: storedKeysOf(keys, { isBulk: true }, failed), cleared: layer, close };
-  } catch (error) {
-    close();
-    throw error;
+    return read(storedKeysOf(keys, { isBulk: true }, failed), layer);
+  } finally {
+    for (const handle of handles.values()) if (handle.db.isOpen()) handle.close();
   }
 }
 

@@ -1,12 +1,12 @@
 // Reads the instances of a store as one ordered map.
 // The stored value of an index entry begins with the length of its row's position, which tells whose entry it is.
 
-import { allocate, type Bytes, byteText, joinBytes, readUnsigned } from "../../../src/base/kernel/bytes.js";
+import { type Bytes, byteText, joinBytes, readUnsigned } from "../../../src/base/kernel/bytes.js";
 import { indexKeyspace, isRowKey } from "../../../src/data/fragment/layout.js";
 import type { StoreEntry } from "../../../src/data/fragment/store.js";
 import type { PositionRange } from "../../../src/data/table/table.js";
 import { type KeyRange, keyRangeOf } from "../overlay.js";
-import type { StoredKeys } from "../reads.js";
+import { type Bounds, type StoredKeys, withWalk } from "../reads.js";
 import { type Extents, ownerOf, rowOfEntry, type Section, sectionsOf, shared } from "./extents.js";
 import type { Instance, ScanOptions } from "./instance.js";
 
@@ -93,7 +93,7 @@ function* merged(sources: readonly Generator<StoreEntry>[], reverse: boolean): G
 
 /** Adapts the instances for reads through the overlay. `failed` is called with an error of RocksDB, and must throw. */
 export function storedKeysOf(keys: InstanceKeys, options: ReadOptions, failed: (error: unknown) => never): StoredKeys {
-  function* range({ start, end, reverse }: Parameters<StoredKeys["range"]>[0]): Generator<StoreEntry> {
+  function* range({ start, end, reverse }: Bounds): Generator<StoreEntry> {
     try {
       const bounds = keyRangeOf(reverse ? { from: end, to: start } : { from: start, to: end });
       yield* keys.range(bounds, { ...options, reverse });
@@ -101,22 +101,12 @@ export function storedKeysOf(keys: InstanceKeys, options: ReadOptions, failed: (
       failed(error);
     }
   }
-  return {
-    get(key) {
-      try {
-        return keys.get(key);
-      } catch (error) {
-        return failed(error);
-      }
-    },
-    range,
-    walk(bounds, visit) {
-      for (const { key, value } of range(bounds)) {
-        const entry = allocate(key.length + value.length);
-        entry.set(key);
-        entry.set(value, key.length);
-        if (!visit(entry, key.length)) return;
-      }
-    },
-  };
+  function get(key: Bytes): Bytes | undefined {
+    try {
+      return keys.get(key);
+    } catch (error) {
+      return failed(error);
+    }
+  }
+  return withWalk({ get, range });
 }

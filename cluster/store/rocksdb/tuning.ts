@@ -7,8 +7,6 @@ const [KiB, MiB] = [1024, 1024 * 1024];
 export const tuning = {
   /** An instance is flushed when it has buffered this much, or sooner if all together exceed `writeBufferBytes`. */
   maxFlushBytes: 16 * MiB,
-  /** A batch is copied several times on its way. The copies of a large one would outlive the young generation. */
-  maxBatchEntries: 4096,
   /** The memory that a buffered write takes in addition to its key and value. */
   entryOverheadBytes: 40,
   /** The write log may be this many times as large as the write buffers. */
@@ -16,18 +14,12 @@ export const tuning = {
   readaheadBytes: 512 * KiB,
   /** Old values that the digests load at the same time. They share libuv's four threads with the loads of requests. */
   oldValueLoads: 8,
-  /** After this many deletions in one instance, it is compacted, because every scan has to pass their tombstones. */
-  tombstonesToCompact: 50_000,
+  /** Fewer deletions do not make the store compact an instance. Scans pass their tombstones, and their values take space. */
+  litter: { keys: 50_000, bytes: 4 * MiB },
   /** While keys are in the wrong instance, a large flush also moves this many for each that it writes. */
   rearrangedPerWrite: 4,
   /** The longest pause between two background steps, which is also the time after which a full disk is tried again. */
   maxPauseMs: 1000,
-  /** Ranges are loaded by up to this many threads. */
-  loadingThreads: 2,
-  /** A load that is faster than this did not wait for the disk. */
-  minDiskWaitMs: 1,
-  /** The background budget charges this much in advance. */
-  minChargedBytes: 16 * KiB,
   /** A store of up to this size is assumed to be cached. */
   cachedStoreBytes: 32 * MiB,
 } as const;

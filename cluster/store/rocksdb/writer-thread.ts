@@ -8,16 +8,18 @@ import { InvariantViolation } from "../../../src/base/kernel/invariant.js";
 import { syncFolder } from "../../platform/durable-file.js";
 import { loadHash } from "../../platform/hash.js";
 import { checkMark } from "../damage.js";
+import { rootIn, transfersIn } from "../folder.js";
 import { freeSpaceOf, isOutOfSpace } from "../free-space.js";
 import { unpackRedo } from "../identity.js";
+import type { StoreStats } from "../node-store.js";
 import type { KeyRange } from "../overlay.js";
+import { type Attachment, exportBuckets } from "./digests.js";
 import { tablesOf } from "./extents.js";
-import { rootIn, transfersIn } from "./folder.js";
 import { configure, Damage, isDamage } from "./instance.js";
 import { type Closing, Instances } from "./instances.js";
 import { filesOf, type Layout, readLayout } from "./layout.js";
 import type { Sizing } from "./tuning.js";
-import { type Attachment, Writer } from "./writer.js";
+import { Writer } from "./writer.js";
 
 export interface Failure {
   readonly cause: "space" | "damage" | "invariant" | "other";
@@ -32,9 +34,7 @@ export interface Status {
   readonly isBehind: boolean;
   readonly hasRetired: boolean;
   readonly isRearranging: boolean;
-  readonly usedBytes: number;
-  readonly logBytes: number;
-  readonly keys: number;
+  readonly stats: StoreStats;
 }
 
 export interface Reply<T> {
@@ -102,6 +102,7 @@ export function checkpoint({ rows, folder }: { rows: KeyRange; folder: string })
     const id = filesOf(writer.layout, rows);
     if (id === undefined) return false;
     await instances.get(id).db.createCheckpoint(folder);
+    exportBuckets(writer.keys, rows, folder);
     return true;
   });
 }
@@ -133,10 +134,12 @@ function causeOf(error: unknown, message: string): Failure["cause"] {
 
 function status(): Status {
   const { layout, hasWork, hasRetired, isRearranging } = writer;
-  return {
-    ...{ layout, hasWork, hasRetired, isRearranging, isBehind: writer.digests.buckets.isBehind },
-    usedBytes: instances.sum((id) => instances.bytesOf(id)),
-    logBytes: instances.logBytes,
-    keys: instances.sum((id) => instances.get(id).estimatedKeys),
+  const usedBytes = instances.sum((id) => instances.bytesOf(id));
+  const pendingBytes = instances.sum((id) => instances.get(id).pendingCompactionBytes);
+  const stats: StoreStats = {
+    ...{ usedBytes, fileBytes: usedBytes + instances.logBytes, instances: instances.count },
+    entries: instances.sum((id) => instances.get(id).estimatedKeys),
+    compaction: { ...instances.counts, isRunning: isRearranging || instances.isCompacting, pendingBytes },
   };
+  return { layout, hasWork, hasRetired, isRearranging, isBehind: writer.digests.buckets.isBehind, stats };
 }

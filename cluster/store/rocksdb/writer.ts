@@ -19,7 +19,7 @@ import { positionStartAfter } from "../../../src/data/indexes/entries.js";
 import { minFreeBytes } from "../free-space.js";
 import { type KeyRange, keyRangeOf, Layer, subtract, union, writtenStretches } from "../overlay.js";
 import { Batch } from "./batch.js";
-import { Digests } from "./digests.js";
+import { type Attachment, Digests } from "./digests.js";
 import {
   type Extents,
   entriesOf,
@@ -41,12 +41,6 @@ import { type Layout, layoutWrites, needsTrim, readLayout, reassigned, withUntri
 import { nextRearrangement, type Rearrangement, type StoredReplica } from "./placement.js";
 import { InstanceKeys, isEntryKey, storedEntryValue } from "./stored-keys.js";
 import { type Sizing, tuning } from "./tuning.js";
-
-/** The synced files of an instance, which are to hold these rows. */
-export interface Attachment {
-  readonly folder: string;
-  readonly rows: KeyRange;
-}
 
 export class Writer {
   layout: Layout;
@@ -129,7 +123,7 @@ export class Writer {
 
   private async logLayer(layer: Layer, attachment: Attachment | undefined): Promise<void> {
     const before = this.layout;
-    const digests = await this.digests.update(this.keys, before.cleared, layer, attachment?.rows);
+    const digests = await this.digests.update(this.keys, before.cleared, layer, attachment);
     const deleted = union([...before.cleared, ...layer.clears]);
     const givenUp = this.extentsWithin(layer.clears);
     let next = reassigned(before, givenUp);

@@ -246,8 +246,7 @@ const background = {
   compaction: {
     type: types.onOrOff,
     default: "on",
-    help: "return the disk space of deleted data to the file system",
-    setting: "compaction",
+    help: "has no effect, because RocksDB always compacts its files",
   },
   natsBalancing: {
     type: types.oneOf(balancingModes),

@@ -9,7 +9,7 @@ import { type Bytes, byteText, compareBytes } from "../../base/kernel/bytes.js";
 import type { StoreClear, StoreSpan, StoreWrite } from "../../base/kernel/effect.js";
 import type { Hash } from "../../base/kernel/hash.js";
 import { rowKeyspace } from "./layout.js";
-import { bucketKey, decodeBucket, encodeBucket, RangeDigest } from "./range-digests.js";
+import { bucketKey, decodeBucket, encodeBucket, RangeDigest, type StoredBucket } from "./range-digests.js";
 import { type DigestControl, type StoreEntry, spanOf } from "./store.js";
 
 export const allRows: StoreClear = { from: Uint8Array.of(rowKeyspace), to: Uint8Array.of(rowKeyspace + 1) };
@@ -22,6 +22,9 @@ export interface BucketSize {
   /** At least the size of the largest row. */
   readonly bytes: number;
 }
+
+/** Smaller buckets would add more writes to each flush, and larger ones more reads to each split. */
+const defaultSize: BucketSize = { rows: 8192, bytes: 8 * 1024 * 1024 };
 
 interface Bucket {
   readonly from: string;
@@ -61,7 +64,7 @@ export class DigestBuckets implements DigestControl {
 
   constructor(
     private readonly hash: Hash,
-    private readonly size: BucketSize,
+    private readonly size: BucketSize = defaultSize,
   ) {
     this.load([]);
   }
@@ -116,6 +119,18 @@ export class DigestBuckets implements DigestControl {
   /** Reports a range deletion, in any keyspace. */
   clear(keys: StoreClear): void {
     for (const bucket of this.isolate(keys)) this.replace(bucket, new RangeDigest(), "");
+  }
+
+  /** Reports that the rows were replaced by another store's, which has these buckets for some or all of them. */
+  adopt(rows: StoreClear, known: readonly StoredBucket[]): void {
+    const [whole, ...others] = this.isolate(rows);
+    if (whole === undefined) return;
+    for (const { from } of this.buckets.splice(this.indexOf(whole.from) + 1, others.length)) this.changed.add(from);
+    const to = others.at(-1)?.to ?? whole.to;
+    whole.to = to;
+    this.replace(whole, undefined, to);
+    for (const bucket of known) for (const same of this.isolate(bucket)) this.replace(same, bucket.digest, same.to);
+    for (const bound of this.bounds) if (whole.from < bound && bound < to) this.cut(bound);
   }
 
   /** Reports the write or deletion of a row. `readOld` returns an empty value if the old one is damaged. */

@@ -64,8 +64,6 @@ export interface Store {
   io?(): StoreIo;
   /** Limits background reads while requests use the disk too. */
   setSpareReads?(perSecond: number): void;
-  /** Called once no node can be downgraded to a release that cannot read compressed values. */
-  allowCompression?(): void;
   /** Called once no node can be downgraded to a release that cannot read a store on RocksDB. */
   allowConversion?(): void;
   /** Must precede the first entry of an index, so that the store can keep each entry with its row. */

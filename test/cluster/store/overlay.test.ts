@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import type { Bounds } from "../../../cluster/store/disk.js";
 import { Layer, lookUp } from "../../../cluster/store/overlay.js";
+import type { Bounds } from "../../../cluster/store/reads.js";
 import { rangeIn } from "../../../cluster/store/reads.js";
 import type { Bytes } from "../../../src/base/kernel/bytes.js";
 import { rowValue } from "../../../src/data/fragment/layout.js";

@@ -93,7 +93,7 @@ describe("store snapshots for digests", () => {
         resolve(opened);
       }),
     );
-    const big = (n: number): StoreWrite => ({ key: Uint8Array.of(7, n), value: new Uint8Array(1024 * 1024) });
+    const big = (n: number): StoreWrite => ({ key: Uint8Array.of(0x20, n), value: new Uint8Array(1024 * 1024) });
     let told = 0;
     for (let n = 0; n < 8; n++) store.commit([big(n)], [], () => told++);
     await new Promise((resolve) => setTimeout(resolve, 60));

@@ -5,13 +5,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import { open } from "lmdb";
-import { checkedEntry, checkedValue, withChecksum } from "../../../cluster/store/checksum.js";
+import { checkedValue, withChecksum } from "../../../cluster/store/checksum.js";
 import { bookkeeping, packRedo } from "../../../cluster/store/identity.js";
 import { Layer } from "../../../cluster/store/overlay.js";
 import { type NodeStore, openStore } from "../../../cluster/store/store.js";
 import type { Fault } from "../../../src/base/kernel/fault.js";
 import { walk } from "../../../src/data/fragment/store.js";
-import { eventually } from "./compaction-support.js";
+import { must } from "../../results.js";
+import { eventually, openOnLmdb } from "./support.js";
 
 const folders: string[] = [];
 async function folder(): Promise<string> {
@@ -19,11 +20,7 @@ async function folder(): Promise<string> {
   folders.push(dir);
   return dir;
 }
-async function opened(dir: string): Promise<NodeStore> {
-  const result = await openStore(dir, () => "drawn");
-  if (!result.ok) assert.fail(result.fault.message);
-  return result.value;
-}
+const opened = (dir: string): Promise<NodeStore> => openOnLmdb(dir, "drawn");
 /** The value of key 1 is corrupt, and that of key 2 is intact. */
 async function folderWithCorruptRow(): Promise<string> {
   const dir = await folder();
@@ -47,28 +44,159 @@ function flushed(store: NodeStore): Promise<Fault | undefined> {
 function mount(dir: string, sizeMiB: number): boolean {
   return spawnSync("mount", ["-t", "tmpfs", "-o", `size=${sizeMiB}m`, "tmpfs", dir]).status === 0;
 }
-const key = (...bytes: number[]): Uint8Array => Uint8Array.from([2, ...bytes]);
+const key = (...bytes: number[]): Uint8Array => Uint8Array.from([0x20, ...bytes]);
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const everything = (store: NodeStore, reverse = false): [string, string][] =>
-  [...store.store.range(Uint8Array.of(2), Uint8Array.of(3), reverse)].map((entry) => [
+  [...store.store.range(Uint8Array.of(0x20), Uint8Array.of(0x21), reverse)].map((entry) => [
     hex(entry.key),
     hex(entry.value),
   ]);
 
-describe("store on LMDB", () => {
-  after(() => Promise.all(folders.map((dir) => rm(dir, { recursive: true, force: true }))));
+const removeFolders = () => Promise.all(folders.splice(0).map((dir) => rm(dir, { recursive: true, force: true })));
 
-  it("reads each flushed value although gets share a transaction, and reuses the old pages", async () => {
-    const store = await opened(await folder());
-    for (let round = 0; round < 20; round++) {
-      store.commit([{ key: key(1), value: new Uint8Array(100_000).fill(round) }], []);
-      assert.equal(store.store.get(key(2)), undefined);
-      await flushed(store);
-      assert.equal(store.store.get(key(1))?.[0], round);
+describe("a store on RocksDB, as on any engine", () => {
+  onAnyEngine(async (dir) => must(await openStore(dir, () => "drawn")));
+});
+
+describe("a store on LMDB", () => {
+  onAnyEngine(opened);
+
+  it("reports a full disk, acknowledges nothing, and keeps existing data", async function () {
+    const dir = await folder();
+    if (!mount(dir, 4)) return this.skip();
+    const complaints: unknown[] = [];
+    const complain = (why: unknown): void => void complaints.push(why);
+    // The library prints each failed transaction.
+    const { error } = console;
+    Object.assign(console, { error: () => undefined });
+    process.on("unhandledRejection", complain);
+    try {
+      const store = await opened(dir);
+      store.commit([{ key: key(1), value: Uint8Array.of(1) }], []);
+      assert.equal(await flushed(store), undefined);
+      let failed: Fault | undefined;
+      store.onFailure((why) => {
+        failed = why;
+      });
+      let durable = 0;
+      for (let n = 0; n < 60; n++)
+        store.commit([{ key: key(7, n), value: new Uint8Array(100_000) }], [], () => durable++);
+      const snapshot = await new Promise<object>((resolve) => store.snapshot(resolve));
+      const seen = [store.store.space?.(), store.store.get(key(7, 59))?.length];
+      await store.close(true);
+      assert.ok("code" in snapshot);
+      assert.deepEqual([seen, durable, failed], [["full", 100_000], 0, undefined]);
+      await new Promise((resolve) => setImmediate(resolve));
+      assert.deepEqual(complaints, []);
+      const again = await opened(dir);
+      assert.deepEqual([...(again.store.get(key(1)) ?? [])], [1]);
+      await again.close(true);
+    } finally {
+      Object.assign(console, { error });
+      process.off("unhandledRejection", complain);
+      spawnSync("umount", [dir]);
     }
-    assert.ok(store.figures().fileBytes < 1_000_000);
-    await store.close(true);
   });
+
+  it("recovers a large clear that a crash interrupted, atomically", async () => {
+    const dir = await folder();
+    const db = open<Buffer, Buffer>({ path: dir, keyEncoding: "binary", encoding: "binary" });
+    const layer = new Layer();
+    layer.add([{ key: key(9), value: Uint8Array.of(5) }], [{ from: key(1), to: key(2) }]);
+    await db.batch(() => {
+      // After a crash, the store holds the redo record and the rows that were not cleared yet.
+      const put = (name: Uint8Array, value: number) =>
+        db.put(Buffer.from(name), withChecksum(name, Uint8Array.of(value)));
+      for (let n = 0; n < 4000; n++) put(key(1, n >> 8, n & 255), 1);
+      put(key(8), 4);
+      db.put(bookkeeping.redo, packRedo(layer));
+    });
+    await db.close();
+    for (let opens = 0; opens < 2; opens++) {
+      const store = await opened(dir);
+      assert.deepEqual(everything(store), [
+        [hex(key(8)), "04"],
+        [hex(key(9)), "05"],
+      ]);
+      // Two rows, the format, the id and the boot count.
+      await eventually(() => store.figures().entries === 5);
+      await store.close(true);
+    }
+  });
+
+  it("detects every flipped bit, and a value stored under the wrong key", () => {
+    fc.assert(
+      fc.property(
+        fc.uint8Array({ minLength: 1, maxLength: 40 }),
+        fc.uint8Array({ maxLength: 60 }),
+        fc.nat(),
+        (name, value, at) => {
+          const sealed = withChecksum(name, value);
+          const inside = checkedValue(name, sealed);
+          assert.ok(inside !== undefined && Buffer.compare(inside, value) === 0);
+          assert.equal(checkedValue(Buffer.concat([name, Uint8Array.of(0)]), sealed), undefined);
+          const byte = at % sealed.length;
+          sealed[byte] = (sealed[byte] ?? 0) ^ (1 << (at & 7));
+          assert.equal(checkedValue(name, sealed), undefined);
+        },
+      ),
+    );
+    assert.equal(checkedValue(key(1), Buffer.from([1, 2])), undefined);
+  });
+
+  it("never returns a corrupt value, and refuses to reopen after finding one", async () => {
+    const dir = await folderWithCorruptRow();
+    const hurt = await opened(dir);
+    const told: Fault[] = [];
+    hurt.onFailure((why) => told.push(why));
+    assert.deepEqual([...(hurt.store.get(key(2)) ?? [])], [2]);
+    assert.throws(() => hurt.store.get(key(1)), /data\.mdb is damaged: checksum.* key 2001.*Move.* folder/);
+    assert.throws(() => everything(hurt), /is damaged/);
+    assert.throws(() => walk(hurt.store, key(0), key(9), () => true), /is damaged/);
+    assert.deepEqual(
+      told.map(({ code }) => code),
+      ["DATA_DIR"],
+    );
+    assert.equal((await flushed(hurt))?.code, "DATA_DIR");
+    await hurt.close(true);
+    const refused = await openStore(dir, () => "drawn");
+    assert.equal(refused.ok ? "opened" : refused.fault.code, "DATA_DIR");
+    assert.match(refused.ok ? "" : refused.fault.message, /key 2001.*Move.* folder/);
+  });
+
+  for (const [how, writes, clears, expected] of [
+    ["overwrites", [{ key: key(1), value: Uint8Array.of(1) }], [], [1, 2]],
+    ["clears", [], [{ from: key(0), to: key(2) }], [2]],
+  ] as const)
+    it(`reads past a corrupt value that a buffered commit ${how}`, async () => {
+      const hurt = await opened(await folderWithCorruptRow());
+      hurt.commit(writes, clears);
+      const firstBytes = (reverse: boolean) =>
+        [...hurt.store.range(key(0), key(9), reverse)].map(({ value }) => value[0]);
+      const walked: unknown[] = [];
+      walk(hurt.store, key(0), key(9), (entry, keyLength) => walked.push(entry[keyLength]) > 0);
+      assert.deepEqual([firstBytes(false), firstBytes(true).reverse(), walked], [expected, expected, expected]);
+      await hurt.close(false);
+    });
+
+  it("rejects a non-LMDB or truncated file with a fault", async () => {
+    const strange = await folder();
+    await writeFile(join(strange, "data.mdb"), Buffer.alloc(20_000, 7));
+    const refused = await openStore(strange, () => "drawn");
+    assert.equal(refused.ok ? "opened" : refused.fault.code, "DATA_DIR");
+
+    const cut = await folder();
+    const store = await opened(cut);
+    for (let n = 0; n < 400; n++) store.commit([{ key: key(n >> 8, n & 255), value: new Uint8Array(4000) }], []);
+    await store.close(true);
+    await truncate(join(cut, "data.mdb"), 64 * 1024);
+    const short = await openStore(cut, () => "drawn");
+    assert.equal(short.ok ? "opened" : short.fault.code, "DATA_DIR");
+  });
+});
+
+function onAnyEngine(opened: (dir: string) => Promise<NodeStore>): void {
+  after(removeFolders);
 
   it("shows a commit at once, keeps it over a reopen, counts boots and keeps its id", async () => {
     const dir = await folder();
@@ -134,32 +262,6 @@ describe("store on LMDB", () => {
     await again.close(true);
   });
 
-  it("recovers a large clear that a crash interrupted, atomically", async () => {
-    const dir = await folder();
-    const db = open<Buffer, Buffer>({ path: dir, keyEncoding: "binary", encoding: "binary" });
-    const layer = new Layer();
-    layer.add([{ key: key(9), value: Uint8Array.of(5) }], [{ from: key(1), to: key(2) }]);
-    await db.batch(() => {
-      // After a crash, the store holds the redo record and the rows that were not cleared yet.
-      const put = (name: Uint8Array, value: number) =>
-        db.put(Buffer.from(name), withChecksum(name, Uint8Array.of(value)));
-      for (let n = 0; n < 4000; n++) put(key(1, n >> 8, n & 255), 1);
-      put(key(8), 4);
-      db.put(bookkeeping.redo, packRedo(layer));
-    });
-    await db.close();
-    for (let opens = 0; opens < 2; opens++) {
-      const store = await opened(dir);
-      assert.deepEqual(everything(store), [
-        [hex(key(8)), "04"],
-        [hex(key(9)), "05"],
-      ]);
-      // Two rows, the format, the id and the boot count.
-      await eventually(() => store.figures().entries === 5);
-      await store.close(true);
-    }
-  });
-
   it("equals a plain map under random commits, clears, flushes and ranges in both directions", async () => {
     const keys = fc.array(fc.integer({ min: 0, max: 3 }), { minLength: 1, maxLength: 3 });
     const write = fc.tuple(keys, fc.option(fc.integer({ min: 0, max: 255 }), { nil: undefined }));
@@ -176,7 +278,7 @@ describe("store on LMDB", () => {
     const store = await opened(await folder());
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
-        store.commit([], [{ from: Uint8Array.of(2), to: Uint8Array.of(3) }]);
+        store.commit([], [{ from: Uint8Array.of(0x20), to: Uint8Array.of(0x21) }]);
         const model = new Map<string, string>();
         const inOrder = (from: string, to: string): [string, string][] =>
           [...model].filter(([at]) => from <= at && at < to).sort(([a], [b]) => (a < b ? -1 : 1));
@@ -210,7 +312,7 @@ describe("store on LMDB", () => {
             }
           }
         }
-        const want = inOrder("02", "03");
+        const want = inOrder("20", "21");
         assert.deepEqual(everything(store), want);
         await flushed(store);
         assert.deepEqual(everything(store), want);
@@ -219,43 +321,6 @@ describe("store on LMDB", () => {
       { numRuns: 15 },
     );
     await store.close(true);
-  });
-
-  it("reports a full disk, acknowledges nothing, and keeps existing data", async function () {
-    const dir = await folder();
-    if (!mount(dir, 4)) return this.skip();
-    const complaints: unknown[] = [];
-    const complain = (why: unknown): void => void complaints.push(why);
-    // The library prints each failed transaction.
-    const { error } = console;
-    Object.assign(console, { error: () => undefined });
-    process.on("unhandledRejection", complain);
-    try {
-      const store = await opened(dir);
-      store.commit([{ key: key(1), value: Uint8Array.of(1) }], []);
-      assert.equal(await flushed(store), undefined);
-      let failed: Fault | undefined;
-      store.onFailure((why) => {
-        failed = why;
-      });
-      let durable = 0;
-      for (let n = 0; n < 60; n++)
-        store.commit([{ key: key(7, n), value: new Uint8Array(100_000) }], [], () => durable++);
-      const snapshot = await new Promise<object>((resolve) => store.snapshot(resolve));
-      const seen = [store.store.space?.(), store.store.get(key(7, 59))?.length];
-      await store.close(true);
-      assert.ok("code" in snapshot);
-      assert.deepEqual([seen, durable, failed], [["full", 100_000], 0, undefined]);
-      await new Promise((resolve) => setImmediate(resolve));
-      assert.deepEqual(complaints, []);
-      const again = await opened(dir);
-      assert.deepEqual([...(again.store.get(key(1)) ?? [])], [1]);
-      await again.close(true);
-    } finally {
-      Object.assign(console, { error });
-      process.off("unhandledRejection", complain);
-      spawnSync("umount", [dir]);
-    }
   });
 
   it("loses no acknowledged commit and applies none partially in a crash", async () => {
@@ -315,78 +380,4 @@ describe("store on LMDB", () => {
     assert.equal(walked(100).length, sizes.length - 1);
     await store.close(true);
   });
-
-  it("detects every flipped bit, and a value stored under the wrong key", () => {
-    fc.assert(
-      fc.property(
-        fc.uint8Array({ minLength: 1, maxLength: 40 }),
-        fc.uint8Array({ maxLength: 60 }),
-        fc.nat(),
-        (name, value, at) => {
-          const sealed = withChecksum(name, value);
-          const inside = checkedValue(name, sealed);
-          assert.ok(inside !== undefined && Buffer.compare(inside, value) === 0);
-          const entry = Buffer.concat([name, sealed]);
-          const both = checkedEntry(entry, name.length, entry.length);
-          assert.ok(both !== undefined && Buffer.compare(both, Buffer.concat([name, value])) === 0);
-          assert.equal(checkedValue(Buffer.concat([name, Uint8Array.of(0)]), sealed), undefined);
-          const byte = at % sealed.length;
-          sealed[byte] = (sealed[byte] ?? 0) ^ (1 << (at & 7));
-          assert.equal(checkedValue(name, sealed), undefined);
-          assert.equal(checkedEntry(Buffer.concat([name, sealed]), name.length, entry.length), undefined);
-        },
-      ),
-    );
-    assert.equal(checkedValue(key(1), Buffer.from([1, 2])), undefined);
-  });
-
-  it("never returns a corrupt value, and refuses to reopen after finding one", async () => {
-    const dir = await folderWithCorruptRow();
-    const hurt = await opened(dir);
-    const told: Fault[] = [];
-    hurt.onFailure((why) => told.push(why));
-    assert.deepEqual([...(hurt.store.get(key(2)) ?? [])], [2]);
-    assert.throws(() => hurt.store.get(key(1)), /data\.mdb is damaged: checksum.* key 0201.*Move.* folder/);
-    assert.throws(() => everything(hurt), /is damaged/);
-    assert.throws(() => walk(hurt.store, key(0), key(9), () => true), /is damaged/);
-    assert.deepEqual(
-      told.map(({ code }) => code),
-      ["DATA_DIR"],
-    );
-    assert.equal((await flushed(hurt))?.code, "DATA_DIR");
-    await hurt.close(true);
-    const refused = await openStore(dir, () => "drawn");
-    assert.equal(refused.ok ? "opened" : refused.fault.code, "DATA_DIR");
-    assert.match(refused.ok ? "" : refused.fault.message, /key 0201.*Move.* folder/);
-  });
-
-  for (const [how, writes, clears, expected] of [
-    ["overwrites", [{ key: key(1), value: Uint8Array.of(1) }], [], [1, 2]],
-    ["clears", [], [{ from: key(0), to: key(2) }], [2]],
-  ] as const)
-    it(`reads past a corrupt value that a buffered commit ${how}`, async () => {
-      const hurt = await opened(await folderWithCorruptRow());
-      hurt.commit(writes, clears);
-      const firstBytes = (reverse: boolean) =>
-        [...hurt.store.range(key(0), key(9), reverse)].map(({ value }) => value[0]);
-      const walked: unknown[] = [];
-      walk(hurt.store, key(0), key(9), (entry, keyLength) => walked.push(entry[keyLength]) > 0);
-      assert.deepEqual([firstBytes(false), firstBytes(true).reverse(), walked], [expected, expected, expected]);
-      await hurt.close(false);
-    });
-
-  it("rejects a non-LMDB or truncated file with a fault", async () => {
-    const strange = await folder();
-    await writeFile(join(strange, "data.mdb"), Buffer.alloc(20_000, 7));
-    const refused = await openStore(strange, () => "drawn");
-    assert.equal(refused.ok ? "opened" : refused.fault.code, "DATA_DIR");
-
-    const cut = await folder();
-    const store = await opened(cut);
-    for (let n = 0; n < 400; n++) store.commit([{ key: key(n >> 8, n & 255), value: new Uint8Array(4000) }], []);
-    await store.close(true);
-    await truncate(join(cut, "data.mdb"), 64 * 1024);
-    const short = await openStore(cut, () => "drawn");
-    assert.equal(short.ok ? "opened" : short.fault.code, "DATA_DIR");
-  });
-});
+}

@@ -84,14 +84,13 @@ describe("start options", () => {
   });
 
   it("passes settings to hosts under the names that release 0.3 uses", () => {
-    const given = { replicas: "2", userRate: "5", latencyObjective: "1s", parkedHours: "0", compaction: "off" };
+    const given = { replicas: "2", userRate: "5", latencyObjective: "1s", parkedHours: "0" };
     const settings = hostSettingsOf(unwrap(decodeOptions(given)));
     const expected = {
       tableReplicas: 2,
       userPerSecond: 5,
       latencyObjectiveMs: 1000,
       parkedHours: 0,
-      compaction: false,
     };
     deepStrictEqual(settings, { ...settings, ...expected, sampleIntervalMs: 10_000, loadHistoryDays: 30 });
     ok(!("userPerSecond" in hostSettingsOf(unwrap(decodeOptions({ userRate: 0 })))));

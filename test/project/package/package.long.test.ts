@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdir, readFile, symlink } from "node:fs/promises";
+import { readdir, readFile, rename, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { startCluster } from "../../../cluster/index.js";
@@ -37,6 +37,7 @@ async function main() {
   process.stdout.write(execFileSync(process.execPath, ["node_modules/foreshard/dist/scripts/foreshard.js", "get", "users", "ada"], { env }));
   const other = await startCluster({ dataDir: cluster.dataDir }).catch((error) => error);
   console.log(other instanceof FaultError, other.code);
+  console.log(require("node:fs").readdirSync(cluster.dataDir + "/nodes/n1/store").join());
   await db.close();
   await cluster.stop();
 }
@@ -134,8 +135,18 @@ describe("package", function () {
   it("is required from CommonJS", async () => {
     await project.write("common.cjs", common);
     const said = await project.run(process.execPath, ["common.cjs"]);
-    assert.match(said, /^ada\t\d+\t\{"born":1815\}\ntrue ALREADY_RUNNING$/m);
+    assert.match(said, /^ada\t\d+\t\{"born":1815\}\ntrue ALREADY_RUNNING\nrocksdb$/m);
     assert.doesNotMatch(said, /Warning/);
+  });
+
+  it("stays on LMDB where RocksDB's binary is missing", async () => {
+    const binaries = join(project.installed, "node_modules", "@harperfast");
+    await project.write("common.cjs", common);
+    await rename(binaries, `${binaries}.hidden`);
+    const said = await project
+      .run(process.execPath, ["common.cjs"])
+      .finally(() => rename(`${binaries}.hidden`, binaries));
+    assert.match(said, /\{"born":1815\}\ntrue ALREADY_RUNNING\ndata\.mdb,lock\.mdb$/m);
   });
 
   it("has a client that loads no native module, and bundles into one file of either format", async () => {

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import * as z from "zod";
 import { until } from "../../../cluster/nats-server/until.js";
 import { storedIn } from "../../../cluster/store/damage.js";
-import { usesRocksDb } from "../../../cluster/store/rocksdb/folder.js";
+import { usesRocksDb } from "../../../cluster/store/folder.js";
 import { messageRanges } from "../live/block-file.js";
 import { readIncidents } from "../live/locations.js";
 import { blockFiles, flipBits, fullestLog } from "../live/nats-admin.js";

@@ -28,3 +28,8 @@ export async function evictFromPageCache(folder: string): Promise<void> {
     if (bytes > 0)
       await promisify(execFile)("dd", [`of=${path}`, "oflag=nocache", "conv=notrunc,fdatasync", "count=0"]);
 }
+
+/** Drops a file from the page cache, except for the pages that are mapped or not yet synced. Needs GNU dd. */
+export async function evict(path: string): Promise<void> {
+  await promisify(execFile)("dd", [`if=${path}`, "iflag=nocache", "count=0"]);
+}

@@ -1,12 +1,10 @@
 // The long-lived parts of a soak run: the cluster, and a client with a table of fixed size.
 
-import { open } from "node:fs/promises";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import type { Client } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
-import { advise } from "../../../cluster/platform/page-cache.js";
 import type { Cleanup } from "../live/cleanup.js";
-import { filesUnder } from "../live/disk-usage.js";
+import { evict, filesUnder } from "../live/disk-usage.js";
 import { leaderNames } from "../live/locations.js";
 import type { NamedProcess } from "../live/processes.js";
 import { openQueryClient, type QueryClient } from "../live/query-client.js";
@@ -72,16 +70,10 @@ async function awaitProcesses(cluster: TrialCluster, names: readonly string[]): 
 
 /**
  * Drops the nodes' stores from the page cache, so that a soak run covers uncached reads. A node's first such reads
- * start a thread and fill a fixed number of page buffers. If they came late in the run, that would look like a leak.
- * The kernel keeps the pages that a node has mapped or not yet synced.
+ * start threads. If they came late in the run, that would look like a leak.
  */
 export async function evictStores(dataDir: string): Promise<void> {
-  for (const { path } of await filesUnder(join(dataDir, "nodes"))) {
-    if (basename(path) !== "data.mdb") continue;
-    // A compaction or the removal of a node may have deleted the file.
-    const file = await open(path).catch(() => undefined);
-    if (file === undefined) continue;
-    advise(file.fd, "dontNeed");
-    await file.close();
-  }
+  const files = (await filesUnder(join(dataDir, "nodes"))).filter(({ path }) => /\.(sst|blob)$/.test(path));
+  // A compaction or the removal of a node may have deleted the file.
+  for (const { path } of files) await evict(path).catch(() => undefined);
 }

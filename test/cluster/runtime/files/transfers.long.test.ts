@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { offeredName } from "../../../../cluster/runtime/files/protocol.js";
 import { FileTransfers } from "../../../../cluster/runtime/files/transfers.js";
 import type { NatsAddress } from "../../../../cluster/runtime/nats-address.js";
-import { transfersIn } from "../../../../cluster/store/rocksdb/folder.js";
+import { transfersIn } from "../../../../cluster/store/folder.js";
 import type { FetchProgress } from "../../../../src/base/kernel/effect.js";
 import { rowRange } from "../../../../src/data/fragment/layout.js";
 import { Bench } from "../../nats-server/support.js";
-import { eventually } from "../../store/compaction-support.js";
 import { flip, largestFileIn } from "../../store/rocksdb/files.js";
 import { durably, open, positions, prefixes, rangeOf, replicaWrite, rowsOf } from "../../store/rocksdb/workload.js";
+import { eventually } from "../../store/support.js";
 
 const [prefix] = prefixes;
 const [everything, name] = [rangeOf(0, positions), "0123456789abcdef"];

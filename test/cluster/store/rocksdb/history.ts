@@ -2,7 +2,7 @@
 // number, as a replica stores its position, and replaces the marker of the commit before it.
 
 import assert from "node:assert/strict";
-import { RocksDatabase, type RocksDatabaseOptions } from "@harperfast/rocksdb-js";
+import { RocksDatabase, type RocksDatabaseOptions } from "#rocksdb";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 
 const keyCount = 1_000;

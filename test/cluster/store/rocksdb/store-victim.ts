@@ -1,11 +1,10 @@
-// Usage: store-victim.js DIR SEED. Continues the workload in DIR until it is killed, and prints each durable commit.
+// Usage: store-victim.js DIR SEED. Continues the workload in DIR, which must exist, until it is killed, and prints each durable commit.
 
 import { writeSync } from "node:fs";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 import { advance, counterKey, openConverting, Workload } from "./workload.js";
 
 const [dir = "", seed] = process.argv.slice(2);
-process.env.FORESHARD_STORE = "rocksdb";
 const store = await openConverting(dir, () => undefined);
 store.store.allowConversion?.();
 const workload = new Workload(Number(seed));

@@ -6,7 +6,8 @@ import { withStoreSnapshot } from "../../../../cluster/runtime/workers/store-rea
 import { IoBudget } from "../../../../cluster/store/io.js";
 import type { NodeStore } from "../../../../cluster/store/node-store.js";
 import { Instance } from "../../../../cluster/store/rocksdb/instance.js";
-import { openRocksDbStore } from "../../../../cluster/store/rocksdb/open.js";
+import { withSnapshot } from "../../../../cluster/store/rocksdb/snapshot.js";
+import { openStore } from "../../../../cluster/store/store.js";
 import { byteText, emptyBytes } from "../../../../src/base/kernel/bytes.js";
 import type { StoreWrite } from "../../../../src/base/kernel/effect.js";
 import { type Fault, ok } from "../../../../src/base/kernel/fault.js";
@@ -15,7 +16,7 @@ import { indexRange, rowKey, rowRange } from "../../../../src/data/fragment/layo
 import { type Store, spanOf } from "../../../../src/data/fragment/store.js";
 import { SmallDisk } from "../../../../tools/lab/live/small-disk.js";
 import { must } from "../../../results.js";
-import { eventually } from "../compaction-support.js";
+import { eventually } from "../support.js";
 import { filesIn, flip, instancesIn, largestFileIn } from "./files.js";
 import {
   advance,
@@ -111,9 +112,7 @@ describe("a store on RocksDB", function () {
 
   it("completes a rewrite under a bulk load, although background work gets no time", async () => {
     const sizing = { ownInstanceBytes: 8000, sliceKeys: 40 };
-    const store = must(
-      await openRocksDbStore(dir, () => "id", { bufferBytes: 2 ** 24, backgroundBytesPerSecond: 1, sizing }),
-    );
+    const store = must(await openStore(dir, () => "id", { bufferBytes: 2 ** 24, backgroundBytesPerSecond: 1, sizing }));
     store.store.declareIndex?.(prefix, 1, 1);
     await durably(store, { writes: rowsOf(0, positions) });
     await durably(store, { writes: [replicaWrite(1, prefix, rangeOf(0, positions), 1e5)] });
@@ -153,8 +152,10 @@ describe("a store on RocksDB", function () {
     await store.close(true);
   });
 
-  it("takes a checkpoint as the rows of another table, in place of all that it had there", async () => {
+  it("takes a checkpoint as the rows of another table, with their digests, in place of all that it had there", async () => {
     const source = await withReplica();
+    source.store.digests?.align(rowRange(prefix, rangeOf(0, positions)));
+    await eventually(() => checkDigests(source.store) === 1);
     must((await checkpoint(source, rowRange(prefix, rangeOf(0, positions)), "sent")) ?? assert.fail());
     await durably(source, { writes: rowsOf(0, 10, 5) });
     const store = await open(join(root, "other"));
@@ -165,7 +166,9 @@ describe("a store on RocksDB", function () {
     const rows = rowRange(otherPrefix, rangeOf(0, positions));
     await durably(store, { writes: rowsOf(300, 600, 20, otherPrefix) });
     store.commit([], [indexRange(otherPrefix, 1)]);
+    store.store.digests?.align(rows);
     await durably(store, { clears: [rows] }, { name: "got", rows });
+    assert.equal(checkDigests(store.store), 1);
     const stored = [...store.store.range(Uint8Array.of(7), Uint8Array.of(0x11), false)];
     const texts = (writes: readonly StoreWrite[]) =>
       writes.map(({ key, value = emptyBytes }) => byteText(key) + byteText(value));
@@ -182,15 +185,15 @@ describe("a store on RocksDB", function () {
 
   it("shows a job the rows of its snapshot, whatever is committed afterwards", async () => {
     const store = await withReplica();
-    const { openSnapshot } = await import("../../../../cluster/store/rocksdb/snapshot.js");
-    const snapshot = openSnapshot(dir, 1);
-    await durably(store, { clears: [rowRange(prefix, rangeOf(0, 30))], writes: rowsOf(50, 60, 3) });
     const { from, to } = rowRange(prefix, rangeOf(0, positions));
-    const lengths = [...snapshot.keys.range({ start: Buffer.from(from), end: Buffer.from(to) })].map(
-      ({ value }) => value.length,
-    );
+    const lengths = withSnapshot(dir, 1, (keys) => {
+      const other = new Instance(join(dir, "rocksdb", "instances", "1"), byteText(from).slice(1, 5));
+      other.write([rowKey(prefix, positionOf(7))], [null]);
+      other.close();
+      return [...keys.range({ start: Buffer.from(from), end: Buffer.from(to) })].map(({ value }) => value.length);
+    });
     assert.deepEqual(lengths, Array(positions).fill(400));
-    snapshot.close();
+    await durably(store, { clears: [rowRange(prefix, rangeOf(0, 30))], writes: rowsOf(50, 60, 3) });
     const flag = new Int32Array(new SharedArrayBuffer(4));
     const toRead = { dir, budget: IoBudget.of().cells, port: new MessageChannel().port1, stop: flag, activity: flag };
     assert.deepEqual(await withStoreSnapshot(toRead, 1, (rows) => ok(countOf(rows, { from, to })), "compare"), ok(370));
@@ -211,6 +214,25 @@ describe("a store on RocksDB", function () {
     await new Promise<void>((done) => store.prefetch([keyOf(5000), span], false, done));
     assert.deepEqual(cached(), [true, true, true, false]);
     await store.close(true);
+  });
+
+  it("opens again in the same process after it was closed on a full disk", async () => {
+    const disk = await SmallDisk.mount(root, 96);
+    if (typeof disk === "string") assert.fail(disk);
+    try {
+      const first = await withReplica();
+      await durably(first, { writes: rowsOf(positions, positions + 50) });
+      await disk.fill();
+      await first.close(false);
+      await disk.free();
+      // A crash during an earlier attempt has left one instance under its temporary name.
+      fs.renameSync(join(dir, "rocksdb", "instances", "1"), join(dir, "rocksdb", "instances", "1.kept"));
+      const second = await open(dir);
+      assert.equal(countOf(second.store, rowRange(prefix, rangeOf(0, positions))), positions + 50);
+      await second.close(true);
+    } finally {
+      await disk.unmount();
+    }
   });
 
   it("keeps its commits in memory while the disk is full, and flushes them once there is room", async () => {

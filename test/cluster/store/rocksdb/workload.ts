@@ -8,7 +8,6 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { Log } from "../../../../cluster/platform/log.js";
 import type { NodeStore } from "../../../../cluster/store/node-store.js";
-import { openRocksDbStore } from "../../../../cluster/store/rocksdb/open.js";
 import type { Sizing } from "../../../../cluster/store/rocksdb/tuning.js";
 import { openStore } from "../../../../cluster/store/store.js";
 import { type Bytes, byteText, emptyBytes } from "../../../../src/base/kernel/bytes.js";
@@ -33,17 +32,17 @@ export const counterKey = Uint8Array.of(0x0c);
 const tinySizing = { ownInstanceBytes: 8000, writeBufferBytes: 60_000, sliceKeys: 40, maxInstances: 12 };
 
 export function tryOpen(dir: string, sizing: Partial<Sizing> = tinySizing): Promise<Result<NodeStore>> {
-  return openRocksDbStore(dir, () => "drawn", { bufferBytes: 2 ** 24, sizing });
+  return openStore(dir, () => "drawn", { bufferBytes: 2 ** 24, sizing });
 }
 
 export async function open(dir: string, sizing?: Partial<Sizing>): Promise<NodeStore> {
   return withIndexes(must(await tryOpen(dir, sizing)));
 }
 
-/** Opens a store of either engine. With FORESHARD_STORE=rocksdb, one on LMDB is converted once that is allowed. */
+/** Opens a store of either engine. A new one is on LMDB, and is converted once that is allowed. */
 export async function openConverting(dir: string, log: Log): Promise<NodeStore> {
-  const io = { bufferBytes: 2 ** 24, sizing: tinySizing };
-  return withIndexes(must(await openStore(dir, () => "drawn", { log, checkEveryMs: 5 }, io)));
+  const options = { log, mayRollBack: true, checkEveryMs: 5, bufferBytes: 2 ** 24, sizing: tinySizing };
+  return withIndexes(must(await openStore(dir, () => "drawn", options)));
 }
 
 /** Index `n` has `n` fields. */
