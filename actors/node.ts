@@ -80,6 +80,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
   });
   const services = createServices(wiring.store);
   services.load.pacer = power.delays.pacer;
+  power.delays.pacer.budget = wiring.store.budget;
   const reportDemand = createDemandReporter();
   const state: NodeState = {
     config,
@@ -126,7 +127,7 @@ export function createNode(config: NodeConfig, wiring: NodeWiring): Actor<NodeMe
             state.shedDemand.closeInterval(spanMs);
             const { senders } = state.shedDemand;
             const { pressure } = power.power;
-            wiring.store.setSpareReads?.(spareReadsOf(pressure?.disk));
+            wiring.store.budget?.setSpareReads(spareReadsOf(pressure?.disk));
             state.recentSamples.add({ interval, pressure, hotKey: hotKeyOf(state, cells), senders });
           })
         : undefined,

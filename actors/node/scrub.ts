@@ -77,7 +77,7 @@ export function onScrubRead(
 ): Effects {
   const run = state.scrub.shared;
   if (run?.ticket !== ticket) return [];
-  state.services.turns.scrubs.charge(outcome, nowMs);
+  state.services.turns.scrubs.charge(outcome, state.services.load.cpuUse, nowMs);
   const effects = onSharedRead(state, run, outcome);
   if (state.scrub.shared !== run || state.services.turns.scrubs.pauseMs(nowMs) === 0) return effects;
   run.paused = effects;

@@ -89,8 +89,8 @@ export const shardTuning = {
     windowChunks: 4,
     /** Maximum chunks applied but not on disk. */
     undurableChunks: 12,
-    /** Weight of disk lag relative to event-loop lag. A healthy disk takes tens of milliseconds to sync a few chunks. */
-    diskWeight: 0.15,
+    /** What a byte of rows takes from a node's background budget, relative to a byte of a file. */
+    rowCost: 4,
     diskCheckMs: 1000,
     triesPerChunk: 5,
     retryMs: 300,
@@ -126,12 +126,6 @@ export const shardTuning = {
     followerDelayMs: 500,
     demandAtOnce: 2,
     scansAtOnce: 4,
-  },
-  loopLag: {
-    everyMs: 20,
-    keptMs: 500,
-    /** Weight of the newest measurement. */
-    freshness: 0.3,
   },
   merges: {
     awaitMs: 3000,
@@ -190,5 +184,7 @@ export const shardTuning = {
     bytesPerSecond: 2 * 1024 * 1024,
     /** The least that a read counts for, because the server reads whole pages. */
     minReadBytes: 4096,
+    /** A node that uses this share of a core makes only a few reads per second. */
+    busy: { cpuUse: 0.3, readsPerSecond: 10 },
   },
 };

@@ -16,7 +16,6 @@ import { rejected } from "../../src/base/kernel/rejected.js";
 import { isLogStream } from "../../src/base/names/subjects.js";
 import type { Log } from "../platform/log.js";
 import type { NodeStore } from "../store/store.js";
-import { BackgroundPacer } from "./background-pacer.js";
 import { isClientSubject } from "./client-subjects.js";
 import type { FileTransfers } from "./files/transfers.js";
 import { type Inbox, openInbox } from "./inbox.js";
@@ -77,7 +76,6 @@ interface Parts {
   readonly requests: Requests;
   readonly timers: Timers;
   readonly compute: Compute;
-  readonly pacer: BackgroundPacer;
   readonly counts: RuntimeCounts;
   answer(actor: ActorId, message: WorldMessage | Prefetched, urgent?: boolean): void;
   /** Called when an append finds that its stream does not exist. */
@@ -104,7 +102,6 @@ export function createWorld(spec: WorldSpec): HostWorld {
   /** The log's part of the last time slice was put off. */
   let isLogNext = false;
   const counts = zeroCounts();
-  const pacer = new BackgroundPacer();
   const backlog = new LogBacklog();
 
   function turn(): void {
@@ -205,7 +202,7 @@ export function createWorld(spec: WorldSpec): HostWorld {
     restoredAtMs.set(stream, performance.now());
     void restore(inbox, stream, spec);
   }
-  const parts: Parts = { spec, inbox, streams, tails, requests, timers, compute, pacer, counts, answer, lost };
+  const parts: Parts = { spec, inbox, streams, tails, requests, timers, compute, counts, answer, lost };
   const performers = performersOf(parts);
 
   function isDiskBehind(): boolean {
@@ -260,7 +257,6 @@ export function createWorld(spec: WorldSpec): HostWorld {
       requests.close();
       tails.close();
       timers.close();
-      pacer.close();
       inbox.close();
       await Promise.all([compute.close(), spec.transfers?.close()]);
     },
@@ -275,7 +271,6 @@ function performersOf({
   requests,
   timers,
   compute,
-  pacer,
   counts,
   answer,
   lost,
@@ -291,14 +286,11 @@ function performersOf({
       });
     },
     readLog(actor, { log, at, seq, ticket, background = false }) {
-      const read = (): void =>
-        streams.read({ log, at, seq, trustsPosition: background }, (outcome) => {
-          // Some streams receive only reads while there is no leader, so a read must also recreate a lost lease stream.
-          if (outcome.kind === "gone") lost(log.stream);
-          answer(actor, { kind: "logRead", ticket, outcome });
-        });
-      if (background) pacer.run(read);
-      else read();
+      streams.read({ log, at, seq, trustsPosition: background }, (outcome) => {
+        // Some streams receive only reads while there is no leader, so a read must also recreate a lost lease stream.
+        if (outcome.kind === "gone") lost(log.stream);
+        answer(actor, { kind: "logRead", ticket, outcome });
+      });
     },
     readStream(actor, { stream, create = false, ticket }) {
       const read = (): void =>

@@ -1,22 +1,24 @@
-// Accounts for a store's disk I/O: the budget that all background reads share, and the counters for capacity and health.
+// Accounts for a store's disk I/O: the budget that all background work shares, and the counters for capacity and health.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { StoreIo } from "../../src/data/fragment/store.js";
+import type { BackgroundBudget, StoreIo } from "../../src/data/fragment/store.js";
 import { tuning } from "./tuning.js";
 
-const [rateAt, freeFromAt, contendedUntilAt, waitAt, readsAt, spacingAt, cellCount] = [0, 1, 2, 3, 4, 5, 6] as const;
+const [rateAt, freeFromAt, contendedUntilAt, waitAt, readsAt, spacingAt, shareAt] = [0, 1, 2, 3, 4, 5, 6] as const;
+const cellCount = 7;
 
 /** Unlike `performance.now`, it has the same origin in all threads. */
 const sharedNowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
-/** Paces the background reads of a node and its worker threads. A race between two threads leaves one read uncharged. */
-export class IoBudget {
+/** Paces the background work of a node and its worker threads. A race between two threads leaves one read uncharged. */
+export class IoBudget implements BackgroundBudget {
   /** `cells` are those of another thread's budget. */
   constructor(readonly cells: Float64Array) {}
 
   static of(bytesPerSecond: number = tuning.background.bytesPerSecond): IoBudget {
     const cells = new Float64Array(new SharedArrayBuffer(cellCount * Float64Array.BYTES_PER_ELEMENT));
     cells[rateAt] = bytesPerSecond;
+    cells[shareAt] = 1;
     return new IoBudget(cells);
   }
 
@@ -24,7 +26,15 @@ export class IoBudget {
     return this.cell(readsAt);
   }
 
-  /** Lowers the rate for a while, because a request has waited for the disk. */
+  get bytesPerSecond(): number {
+    return this.cell(rateAt) * this.cell(shareAt);
+  }
+
+  setShare(share: number): void {
+    this.cells[shareAt] = share;
+  }
+
+  /** Lowers the rate for a while, because a request has waited for the disk, or compactions have fallen behind. */
   contend(nowMs = sharedNowMs()): void {
     this.cells[contendedUntilAt] = nowMs + tuning.background.contendedMs;
   }
@@ -43,12 +53,24 @@ export class IoBudget {
 
   /** Charges one read or write, and returns how many milliseconds it must wait. */
   reserve(bytes: number, nowMs = sharedNowMs()): number {
-    const { contendedShare, minReadBytes, readsPerWait } = tuning.background;
-    const aloneMs = (1000 * Math.max(bytes, minReadBytes)) / this.cell(rateAt);
-    const yieldingMs = Math.max(aloneMs / contendedShare, this.cell(waitAt) / readsPerWait, this.cell(spacingAt));
-    const startMs = Math.max(nowMs, this.cell(freeFromAt));
-    this.cells[freeFromAt] = startMs + (nowMs < this.cell(contendedUntilAt) ? yieldingMs : aloneMs);
+    const { minReadBytes, readsPerWait } = tuning.background;
     this.cells[readsAt] = this.reads + 1;
+    const minContendedMs = Math.max(this.cell(waitAt) / readsPerWait, this.cell(spacingAt));
+    return this.charge(Math.max(bytes, minReadBytes), minContendedMs, nowMs);
+  }
+
+  /** A copy that its floor keeps from waiting leaves no growing debt to the other work. */
+  reserveForCopy(bytes: number, nowMs = sharedNowMs()): number {
+    const { maxCopyWaitMs } = tuning.background;
+    return this.cell(freeFromAt) > nowMs + maxCopyWaitMs ? maxCopyWaitMs : this.charge(bytes, 0, nowMs);
+  }
+
+  private charge(bytes: number, minContendedMs: number, nowMs: number): number {
+    const alone = this.cell(rateAt);
+    const isContended = nowMs < this.cell(contendedUntilAt);
+    const share = Math.min(this.cell(shareAt), isContended ? tuning.background.contendedShare : 1);
+    const startMs = Math.max(nowMs, this.cell(freeFromAt));
+    this.cells[freeFromAt] = startMs + Math.max((1000 * bytes) / (alone * share), isContended ? minContendedMs : 0);
     return startMs - nowMs;
   }
 
@@ -98,6 +120,7 @@ export interface LoadOptions {
 
 export class IoAccount {
   cachedReads = 0;
+  writeStallMs = 0;
   private readonly foregroundReads = new Operations();
   private readonly backgroundReads = new Operations();
   private readonly transactions = new Operations();
@@ -131,6 +154,7 @@ export class IoAccount {
       readWaitMs: foregroundReads.waitMs,
       readBusyMs: foregroundReads.busyMs,
       backgroundReads: this.budget.reads,
+      writeStallMs: this.writeStallMs,
       stalledMs: Math.max(
         foregroundReads.stalledMs,
         backgroundReads.stalledMs,

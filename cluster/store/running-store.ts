@@ -262,7 +262,7 @@ export function runStore(
       salvage: (from, to) => engine.salvage(overlay(), from, to),
       isCached: (read) => prefetcher.isCached(read),
       io: () => io.counters(),
-      setSpareReads: (perSecond) => io.budget.setSpareReads(perSecond),
+      budget: io.budget,
       needsBackpressure,
       compression: context.zstd,
       freeBytes,

@@ -16,7 +16,7 @@ export const tuning = {
     minDiskWaitMs: 1,
   },
   background: {
-    bytesPerSecond: 64 * MiB,
+    bytesPerSecond: 128 * MiB,
     /** The share of that rate within `contendedMs` after a request has waited for the disk. */
     contendedShare: 0.25,
     contendedMs: 1000,
@@ -24,6 +24,7 @@ export const tuning = {
     readsPerWait: 8,
     waitSmoothing: { up: 0.02, down: 0.25 },
     /** Disks also limit the number of reads, so a smaller read is charged this much. */
-    minReadBytes: 16 * KiB,
+    minReadBytes: 32 * KiB,
+    maxCopyWaitMs: 500,
   },
 } as const;

@@ -40,7 +40,7 @@ function readOn(state: WithChecks, run: ScrubRun): Effects {
 export function onScrubRead(state: WithChecks, ticket: Ticket, outcome: ReadOutcome, reopen: () => Effects): Effects {
   const run = state[$checks].scrub;
   if (run?.ticket !== ticket) return none;
-  state.wiring.turns.scrubs.charge(outcome, state.stepAtMs);
+  state.wiring.turns.scrubs.charge(outcome, state.wiring.load.cpuUse, state.stepAtMs);
   if (run.gap !== undefined && (outcome.kind === "record" || outcome.kind === "none")) {
     // If the record before the gap is gone too, trimming has overtaken the scrub.
     if (outcome.kind === "record") report(state, run.gap.next.seq, "logGap", run.gap.description);

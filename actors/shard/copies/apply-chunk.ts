@@ -9,7 +9,7 @@ import { type Bytes, byteText, copyBytes, emptyBytes, joinBytes } from "../../..
 import type { Effect, Effects, StoreWrite } from "../../../src/base/kernel/effect.js";
 import { KeySorter } from "../../../src/base/kernel/key-sorter.js";
 import { matchesPart, readChunk, rowsPart } from "../../../src/data/fragment/chunk.js";
-import { costBytes, spend } from "../../../src/data/fragment/copy-rate.js";
+import { costBytes } from "../../../src/data/fragment/copy-rate.js";
 import { comparedPerCopied } from "../../../src/data/fragment/delta.js";
 import { indexOfKey, positionOfRowKey, rowKeyBytes, writeRowKey } from "../../../src/data/fragment/layout.js";
 import { contains } from "../../../src/data/fragment/range.js";
@@ -27,6 +27,7 @@ import { trackTtlAndLocks } from "../upkeep/index.js";
 import { indexedBaselines, type Replacement, replaceRows } from "./delta.js";
 import { type Adopted, adopt } from "./range.js";
 import type { CopyRun, WithCopies } from "./state.js";
+import { spendOnRows } from "./strain.js";
 
 const rowPrefix = 5;
 
@@ -57,7 +58,8 @@ export function takeChunk(state: WithCopies, copy: CopyRun, chunk: CopyChunk): T
   const keptBytes = kept.reduce((sum, { key, value }) => sum + positionOfRowKey(key).length + value.length, 0);
   replica.rows += kept.length;
   replica.bytes += keptBytes;
-  spend(copy.pace, costBytes(chunk.block.length + keptBytes / comparedPerCopied, entries.value.length + kept.length));
+  const cost = costBytes(chunk.block.length + keptBytes / comparedPerCopied, entries.value.length + kept.length);
+  spendOnRows(state, copy.pace, cost, chunk.lateMs);
   const received = writesOf(state, copy, entries.value);
   const rows = [...deletionsOf(outdated), ...received];
   // Kept rows may have lost their lock keys, so these are derived as for received rows.

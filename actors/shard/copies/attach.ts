@@ -11,7 +11,7 @@ import type { PeerRequest, WindowSlice } from "../../../src/api/protocol/peer.js
 import { emptyBytes, sameBytes } from "../../../src/base/kernel/bytes.js";
 import type { AskOutcome, Effect, Effects, StoreWrite } from "../../../src/base/kernel/effect.js";
 import { type NodeId, subjects } from "../../../src/base/names/subjects.js";
-import { adjustCopyRate, costBytes, spend, waitMs } from "../../../src/data/fragment/copy-rate.js";
+import { costBytes, waitMs } from "../../../src/data/fragment/copy-rate.js";
 import { sameRange } from "../../../src/data/fragment/range.js";
 import { metadataWrite } from "../../../src/data/fragment/replica.js";
 import { wake } from "../core/messages.js";
@@ -21,7 +21,7 @@ import { shardTuning } from "../tuning.js";
 import { digestOf } from "./pull-source.js";
 import { empty } from "./range.js";
 import { $copies, $pulls, type AttachRun, type TransferStep, type WithCopies } from "./state.js";
-import { armLoopLag, copyFailed, loopLagOf } from "./strain.js";
+import { copyFailed, spendOnRows } from "./strain.js";
 
 const { sliceBytes, triesPerSlice } = shardTuning.copyOnWrite;
 
@@ -33,7 +33,7 @@ export function shouldAttach({ assignment, replica }: WithCopies): boolean {
 export function startAttach(state: WithCopies, source: NodeId): Effects {
   const attach: AttachRun = { source, after: emptyBytes, ticket: 0, tries: 0, start: undefined };
   state[$copies].attach = attach;
-  return [...armLoopLag(state), ask(state, attach)];
+  return [ask(state, attach)];
 }
 
 /** Resumes the transfer after a throttling pause. */
@@ -98,10 +98,9 @@ function take(state: WithCopies, attach: AttachRun, window: WindowSlice): Transf
 function askPaced(state: WithCopies, attach: AttachRun, { entries }: WindowSlice): Effects {
   const { [$pulls]: pulls, stepAtMs } = state;
   const bytes = entries.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
-  adjustCopyRate(pulls.pace, loopLagOf(state), stepAtMs);
-  spend(pulls.pace, costBytes(bytes, entries.length));
+  spendOnRows(state, pulls.pace, costBytes(bytes, entries.length));
   const pauseMs = waitMs(pulls.pace, stepAtMs);
-  if (pauseMs <= 0) return [...armLoopLag(state), ask(state, attach)];
+  if (pauseMs <= 0) return [ask(state, attach)];
   attach.ticket = 0;
-  return [...armLoopLag(state), wake("attach", Math.max(1, Math.ceil(pauseMs)))];
+  return [wake("attach", Math.max(1, Math.ceil(pauseMs)))];
 }

@@ -9,7 +9,7 @@ import type { Effect, StoreClear, StoreWrite } from "../../../src/base/kernel/ef
 import { subjects } from "../../../src/base/names/subjects.js";
 import { type Baseline, baselinesWithin } from "../../../src/data/fragment/baseline.js";
 import { rangeAfter } from "../../../src/data/fragment/chunk.js";
-import { entriesWithin, spend } from "../../../src/data/fragment/copy-rate.js";
+import { entriesWithin } from "../../../src/data/fragment/copy-rate.js";
 import { comparedPerCopied, fingerprintsOf, isMatched, maxFingerprints } from "../../../src/data/fragment/delta.js";
 import { positionOfRowKey, rowKey, rowRange } from "../../../src/data/fragment/layout.js";
 import { coalesce, contains, intersect, withoutRange } from "../../../src/data/fragment/range.js";
@@ -25,6 +25,7 @@ import { inBackground, startLoad } from "../core/loading.js";
 import { wake } from "../core/messages.js";
 import { leaveOrphans, rowIndexingSteps } from "../indexes/index.js";
 import type { Changes, CopyRun, Delta, HistoryFetch, Stretch, WithCopies } from "./state.js";
+import { spendOnRows } from "./strain.js";
 
 const { minRows, maxRows, timeoutShare } = trackingTuning.requests;
 
@@ -225,7 +226,7 @@ export function askHistory(state: WithCopies, fetch: HistoryFetch, { fragment, l
 /** `bytes` is empty if the peer lacks the page. The others are then asked, provided that it could shorten the copy. */
 export function takeHistory(state: WithCopies, copy: CopyRun, fetch: HistoryFetch, bytes: Bytes): StoreWrite[] {
   const { walk } = fetch;
-  spend(copy.pace, bytes.length);
+  spendOnRows(state, copy.pace, bytes.length);
   const page = walk.take(bytes);
   fetch.lacking = page === undefined ? [...fetch.lacking, fetch.peer] : [];
   if (page === undefined) {

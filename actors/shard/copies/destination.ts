@@ -19,15 +19,7 @@ import type { Context } from "../../../src/base/kernel/context.js";
 import type { AskOutcome, Effect, Effects, StoreClear, Ticket } from "../../../src/base/kernel/effect.js";
 import { type NodeId, subjects } from "../../../src/base/names/subjects.js";
 import { chunkDigest, expandBlock } from "../../../src/data/fragment/chunk.js";
-import {
-  adjustCopyRate,
-  adjustFloor,
-  chunkBytesOf,
-  createCopyRate,
-  sealedChunkBytesOf,
-  spend,
-  waitMs,
-} from "../../../src/data/fragment/copy-rate.js";
+import { chunkBytesOf, createCopyRate, sealedChunkBytesOf, waitMs } from "../../../src/data/fragment/copy-rate.js";
 import { sameRange } from "../../../src/data/fragment/range.js";
 import { metadataWrite } from "../../../src/data/fragment/replica.js";
 import { cancel, wake } from "../core/messages.js";
@@ -47,9 +39,9 @@ import {
 import { endFetch, fetchMore, onFetchAnswer, startFetch } from "./files.js";
 import { empty, emptyExceptRows, emptyFor } from "./range.js";
 import { $copies, type CopyRun, type HistoryFetch, type TransferStep, type WithCopies } from "./state.js";
-import { armLoopLag, copyFailed, isDiskSpaceLow, loopLagOf } from "./strain.js";
+import { copyFailed, isDiskSpaceLow, rowBytesPerS } from "./strain.js";
 
-const { windowChunks, undurableChunks, diskWeight, diskCheckMs, triesPerChunk } = shardTuning.copies;
+const { windowChunks, undurableChunks, diskCheckMs, triesPerChunk } = shardTuning.copies;
 
 /** Starts or resumes a copy. Existing data is kept until the first chunk arrives. */
 export function startCopy(state: WithCopies, source: NodeId): Effects {
@@ -67,13 +59,13 @@ export function startCopy(state: WithCopies, source: NodeId): Effects {
     tries: 0,
     bytesBefore: replica.place === undefined ? 0 : replica.bytes,
     range: replica.place === undefined ? undefined : replica.range,
-    pace: createCopyRate(config.copyBounds, stepAtMs, state.wiring.load.pacer?.pace),
+    pace: createCopyRate(config.copyBounds, rowBytesPerS(state)),
     lagLsn: 0,
     totalRows: 0,
     totalBytes: 0,
     startedAtMs: stepAtMs,
     taken: 0,
-    durable: { ticket: 0, reaches: 0, taken: 0, askedAtMs: 0, minLatencyMs: Number.POSITIVE_INFINITY, lateMs: 0 },
+    durable: { ticket: 0, reaches: 0, taken: 0 },
     delta: startDelta(state),
     isSuspect: false,
     history: undefined,
@@ -92,8 +84,8 @@ export function startCopy(state: WithCopies, source: NodeId): Effects {
 /** Requests chunks until the window is full or the rate limit is reached. */
 function askMore(state: WithCopies, copy: CopyRun): Effects {
   if (copy.files !== undefined) return fetchMore(state, copy, copy.files);
-  const effects: Effect[] = [...armLoopLag(state)];
-  if (copy.unwritten?.isDue === true) return [...effects, wake("copy", awaitsDisk(copy) ? diskCheckMs : 0)];
+  const effects: Effect[] = [];
+  if (copy.unwritten?.isDue === true) return [wake("copy", awaitsDisk(copy) ? diskCheckMs : 0)];
   for (;;) {
     const chunk = nextToAsk(copy);
     // A full disk never completes the commit that the copy waits for.
@@ -115,7 +107,8 @@ function nextToAsk(copy: CopyRun): number | undefined {
   for (const chunk of copy.retries) if (startCursorOf(copy, chunk) !== undefined) return chunk;
   // The source would not know where a later chunk starts either.
   if (copy.retries.size > 0) return undefined;
-  if ((copy.nextTake === 0 || copy.delta !== undefined) && copy.nextAsk > copy.nextTake) return undefined;
+  const isAlone = copy.nextTake === 0 || copy.delta !== undefined || copy.pace.isHeldBack;
+  if (isAlone && copy.nextAsk > copy.nextTake) return undefined;
   if (awaitsDisk(copy)) return undefined;
   const isOpen = copy.nextAsk - copy.nextTake < windowChunks && (copy.last === undefined || copy.nextAsk <= copy.last);
   return isOpen ? copy.nextAsk : undefined;
@@ -135,8 +128,7 @@ function ask(state: WithCopies, copy: CopyRun, chunk: number): Effect {
   const isProbe = copy.delta !== undefined && state.replica.place === undefined;
   const maxBytes = isProbe ? 0 : (copy.delta === undefined ? sealedChunkBytesOf : chunkBytesOf)(copy.pace);
   const held = isProbe ? noRows : offerRows(state, copy, maxBytes);
-  copy.flights.set(ticket, { chunk, chargedBytes: maxBytes, askedAtMs: state.stepAtMs });
-  spend(copy.pace, maxBytes);
+  copy.flights.set(ticket, { chunk, askedAtMs: state.stepAtMs });
   const body: PeerRequest = {
     kind: "copy",
     fragment: state.config.fragment,
@@ -154,9 +146,6 @@ function ask(state: WithCopies, copy: CopyRun, chunk: number): Effect {
 /** Continues the copy after more chunks have reached the disk. */
 export function onCopyDurable(state: WithCopies, copy: CopyRun): TransferStep {
   const { durable } = copy;
-  const tookMs = state.stepAtMs - durable.askedAtMs;
-  durable.minLatencyMs = Math.min(durable.minLatencyMs, tookMs);
-  durable.lateMs = tookMs - durable.minLatencyMs;
   durable.ticket = 0;
   durable.taken = durable.reaches;
   const ended = durable.taken === copy.taken ? endFetch(state, copy) : [];
@@ -171,12 +160,11 @@ function progress(state: WithCopies, copy: CopyRun, commit: Commit): Effect {
 }
 
 /** Requests a durability notification for all chunks so far, unless one is outstanding. */
-function asked({ tickets, stepAtMs }: WithCopies, copy: CopyRun, commit: Commit): Effect {
+function asked({ tickets }: WithCopies, copy: CopyRun, commit: Commit): Effect {
   const { durable } = copy;
   if (durable.ticket !== 0) return commit;
   durable.ticket = tickets.commits.issue("copy");
   durable.reaches = copy.taken;
-  durable.askedAtMs = stepAtMs;
   return { ...commit, ticket: durable.ticket, soon: true };
 }
 
@@ -215,10 +203,9 @@ export function onCopyAnswer(
   }
   const flight = copy.flights.get(ticket);
   if (flight === undefined) return { kind: "more", effects: [] };
-  const { chunk: number, chargedBytes, askedAtMs } = flight;
+  const { chunk: number, askedAtMs } = flight;
   noteLatency(state, copy, state.stepAtMs - askedAtMs);
   copy.flights.delete(ticket);
-  spend(copy.pace, -chargedBytes);
   if (outcome.kind !== "answer") return again(state, copy, number, `${copy.source} did not answer`);
   const answer = readPeerAnswer(state, outcome.body);
   if (!answer.ok) return again(state, copy, number, answer.fault.message);
@@ -264,11 +251,7 @@ function arrive(state: WithCopies, copy: CopyRun, chunk: CopyChunk, context: Con
   copy.tries = 0;
   if (chunk.done) copy.last = chunk.chunk;
   copy.arrived.set(chunk.chunk, chunk);
-  // Index entries are derived on the event loop.
-  const isOffLoop = chunk.isOffLoop === true && state.wiring.load.hasWholeCore && state.replica.indexes.length === 0;
-  const isUrgent = chunk.hasHeadroom !== true || !state.wiring.load.hasHeadroom;
-  adjustFloor(copy.pace, { isUrgent, isOffLoop, diskLateMs: copy.durable.lateMs });
-  adjustCopyRate(copy.pace, Math.max(chunk.lateMs, loopLagOf(state), diskLagOf(copy)), context.nowMs);
+  copy.pace.isUrgent = chunk.hasHeadroom !== true || !state.wiring.load.hasHeadroom;
   copy.pace.neededBytesPerS = neededBytesPerS(state, copy.delta?.changes ? copy.totalBytes : chunk.bytes, context);
   if (chunk.chunk === 0) startFetch(state, copy, chunk, context);
   return applyArrived(state, copy, []);
@@ -298,14 +281,6 @@ function applyArrived(state: WithCopies, copy: CopyRun, effects: Effect[]): Tran
   }
   publishStatus(state);
   return { kind: "more", effects: [...effects, ...askMore(state, copy)] };
-}
-
-/**
- * Weighted disk lag. Log appends queue behind a copy's writes, but this is tolerated more than event-loop lag. In a
- * large store, commits are slow at any rate, so only requests take a copy far below the urgent floor.
- */
-function diskLagOf({ durable, pace }: CopyRun): number {
-  return pace.bytesPerS < pace.limits.floorBytesPerS ? 0 : durable.lateMs * diskWeight;
 }
 
 /** Retries a chunk that starts at the wrong key. */

@@ -116,6 +116,7 @@ function takeSlice(
   const share = progress.bytes / progress.totalBytes;
   state.replica.rows = Math.max(state.replica.rows, Math.round(share * copy.totalRows));
   state.replica.bytes = Math.max(state.replica.bytes, Math.round(share * copy.totalBytes));
+  state.wiring.load.pacer?.onChunk();
   state[$copies].copiedChunks++;
   publishStatus(state);
   if (progress.bytes < progress.totalBytes || fetch.offer === undefined) return undefined;

@@ -26,7 +26,7 @@ import {
   type TransferStep,
   type WithCopies,
 } from "./state.js";
-import { isDiskSpaceLow, onLoopLagTimer } from "./strain.js";
+import { isDiskSpaceLow } from "./strain.js";
 
 export { shouldAttach, startAttach } from "./attach.js";
 export { startCopy } from "./destination.js";
@@ -43,7 +43,7 @@ export const copiesOwner = {
     ...applyRules(state, event, copiesRules, state[$copies], createCopies()),
     ...applyRules(state, event, pullsRules, state[$pulls], createPulls(state.config.copyBounds)),
   ],
-  timers: { loopLag: onLoopLagTimer, pull: onPullTimer, pullRetry: onPullRetry, readAhead: onReadAheadTimer },
+  timers: { pull: onPullTimer, pullRetry: onPullRetry, readAhead: onReadAheadTimer },
   answers: { pull: onPullAnswer },
 } satisfies Owner<WithCopies>;
 
@@ -58,7 +58,6 @@ const copiesRules: Rules<WithCopies, Copies> = {
   // Each chunk names the source's range, and the destination restarts if that changes. Chunks that were read ahead
   // must not outlive the rows, which may have been wrong.
   copySessions: untilEmptied,
-  loopLag: keep,
 };
 
 /** A partially copied replica fetches its missing rows in any role. */

@@ -8,7 +8,7 @@ import { afterBytes, type Bytes, joinBytes, sameBytes } from "../../../src/base/
 import type { Effects, ReplyTo } from "../../../src/base/kernel/effect.js";
 import { fault } from "../../../src/base/kernel/fault.js";
 import type { Hash } from "../../../src/base/kernel/hash.js";
-import { entriesWithin } from "../../../src/data/fragment/copy-rate.js";
+import { costBytes, entriesWithin } from "../../../src/data/fragment/copy-rate.js";
 import { documentStart, positionOfRowKey, rowKey, rowRange } from "../../../src/data/fragment/layout.js";
 import { isLockEntry, lockRangeOfRow, parseLockPosition } from "../../../src/data/fragment/lock-entry.js";
 import { maxPageBytes, maxPayloadBytes } from "../../../src/data/fragment/message-sizes.js";
@@ -23,7 +23,7 @@ import { rowIndexingSteps } from "../indexes/index.js";
 import { lockEntries } from "../locks/index.js";
 import { shapeOf } from "../reshape/index.js";
 import type { WithCopies } from "./state.js";
-import { armLoopLag, loopLagOf } from "./strain.js";
+import { chargeRows } from "./strain.js";
 
 const minReplyBytes = 256;
 
@@ -86,6 +86,7 @@ export function onPullRequest(
   const read =
     asked === null || range === undefined ? undefined : readRange(state, range, asked.reverse, request.maxBytes);
   const rows = read?.rows ?? [];
+  const bytes = rows.reduce((sum, [position, value]) => sum + position.length + value.length, 0);
   const pulled: PulledRows = {
     fragment: replica.fragment,
     lsn: replica.lsn,
@@ -93,10 +94,10 @@ export function onPullRequest(
     found,
     rows,
     covered: read === undefined ? null : { from: read.covered.from, to: read.covered.to ?? null },
-    lateMs: loopLagOf(state),
+    lateMs: chargeRows(state, costBytes(bytes, rows.length)),
     digest: pullDigest(state.wiring.hash, found, rows),
   };
-  return [...reply(from, { pulled }), ...armLoopLag(state)];
+  return reply(from, { pulled });
 }
 
 /** Each row is sent together with its lock entries. */

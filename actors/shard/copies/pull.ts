@@ -12,7 +12,7 @@ import type { Context } from "../../../src/base/kernel/context.js";
 import { type AskOutcome, type Effect, type Effects, none, type Ticket } from "../../../src/base/kernel/effect.js";
 import { type Fault, fault } from "../../../src/base/kernel/fault.js";
 import { type NodeId, subjects } from "../../../src/base/names/subjects.js";
-import { adjustCopyRate, chunkBytesOf, costBytes, spend, waitMs } from "../../../src/data/fragment/copy-rate.js";
+import { chunkBytesOf, costBytes, waitMs } from "../../../src/data/fragment/copy-rate.js";
 import { markKey } from "../../../src/data/fragment/layout.js";
 import { intersect } from "../../../src/data/fragment/range.js";
 import { isConsistent, isSparse, metadataWrite } from "../../../src/data/fragment/replica.js";
@@ -33,7 +33,7 @@ import { shardTuning } from "../tuning.js";
 import { trackTtlAndLocks } from "../upkeep/index.js";
 import { pullDigest, rangeOf } from "./pull-source.js";
 import { $copies, $pulls, type PullRun, type WithCopies } from "./state.js";
-import { armLoopLag, copyFailed, loopLagOf } from "./strain.js";
+import { copyFailed, spendOnRows } from "./strain.js";
 
 const { demandBytes, retryMs, sourceTimeoutMs, followerDelayMs, demandAtOnce, scansAtOnce } = shardTuning.copyOnWrite;
 
@@ -167,7 +167,7 @@ function send(state: WithCopies, what: Omit<PullRun, "source">): Effects {
     maxBytes: what.background ? chunkBytesOf(pulls.pace) : demandBytes,
   };
   const timeoutMs = config.timing.askTimeoutMs / 2;
-  return [{ kind: "ask", subject: subjects.peer(source), body, timeoutMs, ticket }, ...armLoopLag(state)];
+  return [{ kind: "ask", subject: subjects.peer(source), body, timeoutMs, ticket }];
 }
 
 function sourceOf({ assignment, [$pulls]: pulls }: WithCopies): NodeId | undefined {
@@ -254,9 +254,8 @@ function scheduleNextPull(state: WithCopies, { rows, lateMs }: PulledRows, { wal
   const deadlineMs = assignment.copyDeadlineMs ?? 0;
   const leftS = Math.max(0.1, (deadlineMs - wallMs) / 1000);
   pace.neededBytesPerS = deadlineMs === 0 ? 0 : Math.max(0, replica.bytes - pulls.bytes) / leftS;
-  adjustCopyRate(pace, Math.max(lateMs, loopLagOf(state)), stepAtMs);
   const bytes = rows.reduce((sum, [position, value]) => sum + position.length + value.length, 0);
-  spend(pace, costBytes(bytes, rows.length));
+  spendOnRows(state, pace, costBytes(bytes, rows.length), lateMs);
   pulls.backgroundArmed = true;
   return [wake("pull", Math.max(1, Math.ceil(waitMs(pace, stepAtMs))))];
 }

@@ -27,16 +27,7 @@ import { inBackground, startLoad } from "../core/loading.js";
 import { indexesOf } from "../core/shard.js";
 import { shardTuning } from "../tuning.js";
 import { mayOfferFiles, offerFiles } from "./files.js";
-import {
-  armReadAhead,
-  expireReadAhead,
-  onJobDone,
-  originOf,
-  readOnLoop,
-  readsAhead,
-  suitsWorker,
-  takeAhead,
-} from "./read-ahead.js";
+import { armReadAhead, expireReadAhead, onJobDone, originOf, readOnLoop, readsAhead, takeAhead } from "./read-ahead.js";
 import {
   $copies,
   type CopyRequest,
@@ -45,7 +36,7 @@ import {
   type WaitingRequest,
   type WithCopies,
 } from "./state.js";
-import { armLoopLag, loopLagOf } from "./strain.js";
+import { chargeRows } from "./strain.js";
 
 const { maxSessions, maxStartCursors, maxWaiting } = shardTuning.copySources;
 const noFiles = fault("UNAVAILABLE", "the replica has no files to offer");
@@ -63,7 +54,7 @@ export function onCopyRequest(
   // The destination has long given up the older requests.
   if (session.waiting.length > maxWaiting) session.waiting.splice(1, 1);
   if (session.waiting.push({ request, from }) > maxWaiting) readOnLoop(state, session);
-  return [...serve(state, session), ...armLoopLag(state)];
+  return serve(state, session);
 }
 
 /** Undefined if no session waits for this result. */
@@ -149,8 +140,9 @@ function answerWith(
     if (startCursors.size <= maxStartCursors) break;
     startCursors.delete(number);
   }
-  const isOffLoop = suitsWorker(state, request) && state.wiring.load.hasWholeCore;
-  const load = { lateMs: loopLagOf(state), isOffLoop, hasHeadroom: state.wiring.load.hasHeadroom };
+  // The block may be compressed, or only name the rows that were compared.
+  const bytes = nextCursor === null ? block.length : request.maxBytes;
+  const load = { lateMs: chargeRows(state, bytes), hasHeadroom: state.wiring.load.hasHeadroom };
   const files = chunk === 0 && mayOfferFiles(state) ? { hasFiles: true } : {};
   const end = { nextCursor: nextCursor ?? emptyBytes, done: nextCursor === null };
   return { chunk: { fragment, chunk, block, cursor, ...end, ...origin, ...load, ...files, digest } };

@@ -48,7 +48,6 @@ export interface Copies {
   copyFailure: { readonly why: string; readonly warnAtMs: number } | undefined;
   /** Outgoing copies by session, least recently used first. */
   readonly copySessions: Map<string, CopySession>;
-  readonly loopLag: LoopLag;
 }
 
 export function createCopies(): Copies {
@@ -60,7 +59,6 @@ export function createCopies(): Copies {
     copiedChunks: 0,
     copyFailure: undefined,
     copySessions: new Map(),
-    loopLag: { dueAtMs: 0, lateMs: 0, untilMs: 0, armed: false },
   };
 }
 
@@ -70,20 +68,13 @@ export interface TransferStep {
   readonly effects: Effects;
 }
 
-export interface LoopLag {
-  dueAtMs: number;
-  lateMs: number;
-  untilMs: number;
-  armed: boolean;
-}
-
 /** The destination's state of a running copy. */
 export interface CopyRun extends Assembly {
   readonly source: NodeId;
   /** Identifies this destination's chunk numbering to the source. */
   readonly session: string;
   /** Outstanding chunks with their advance charge to the rate limit, chunks to retry, and out-of-order chunks. */
-  readonly flights: Map<Ticket, { readonly chunk: number; readonly chargedBytes: number; readonly askedAtMs: number }>;
+  readonly flights: Map<Ticket, { readonly chunk: number; readonly askedAtMs: number }>;
   readonly retries: Set<number>;
   readonly arrived: Map<number, CopyChunk>;
   /** Where chunk `nextTake` begins. */
@@ -166,17 +157,12 @@ export interface Delta {
   isDamaged: boolean;
 }
 
-/** How much of a copy is on disk, and the commit latency. */
+/** How much of a copy is on disk. */
 interface CopyDurable {
   ticket: Ticket;
   /** Chunks on disk once `ticket` completes; `taken` counts those on disk now. */
   reaches: number;
   taken: number;
-  askedAtMs: number;
-  /** Minimum commit latency, used as the disk's baseline. */
-  minLatencyMs: number;
-  /** Latency of the last commit above the baseline. */
-  lateMs: number;
 }
 
 export type CopyRequest = Extract<PeerRequest, { kind: "copy" }>;
@@ -263,7 +249,7 @@ export interface SourceSearch {
 
 export function createPulls(bounds: CopyBounds): Pulls {
   return {
-    pace: createCopyRate(bounds, 0),
+    pace: createCopyRate(bounds, bounds.floorBytesPerS),
     runs: new Map(),
     wanted: false,
     turn: 0,

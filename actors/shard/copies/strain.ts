@@ -1,45 +1,33 @@
-// Notices what hinders a copy: slow requests, event-loop lag as the delay of a timer, a full disk, and failures.
+// Notices what hinders a copy: the node's background budget, a full disk, and failures.
 
 import { limits } from "../../../src/base/config/limits.js";
-import type { Context } from "../../../src/base/kernel/context.js";
 import { type Effects, none } from "../../../src/base/kernel/effect.js";
-import { strainedLateMs } from "../../../src/data/fragment/copy-rate.js";
-import { wake } from "../core/messages.js";
+import { type CopyRate, spend } from "../../../src/data/fragment/copy-rate.js";
 import { publishStatus } from "../core/shard.js";
 import { shardTuning } from "../tuning.js";
-import { $copies, type LoopLag, type WithCopies } from "./state.js";
+import { $copies, type WithCopies } from "./state.js";
 
-const { everyMs, keptMs, freshness } = shardTuning.loopLag;
-
-/** Where request latency is measured, event-loop lag only has to leave room for heartbeats. */
-const pacedLagWeight = 1 / 4;
-
-/** Call for each chunk. Slow requests count as the lag that reduces the copy rate. */
-export function loopLagOf(state: WithCopies): number {
-  const { pacer } = state.wiring.load;
-  const weight = pacer !== undefined && state.wiring.load.hasWholeCore ? pacedLagWeight : 1;
-  return Math.max(weight * state[$copies].loopLag.lateMs, pacer?.onChunk() === true ? strainedLateMs : 0);
+/** Rows take more CPU than files, and a greater share of it under a small quota. */
+function rowCostOf({ wiring }: WithCopies): number {
+  return shardTuning.copies.rowCost / Math.min(1, wiring.load.cpuLimit ?? 1);
 }
 
-export function armLoopLag({ [$copies]: { loopLag }, stepAtMs }: WithCopies): Effects {
-  loopLag.untilMs = stepAtMs + keptMs;
-  if (loopLag.armed) return [];
-  loopLag.armed = true;
-  loopLag.lateMs = 0;
-  return wakeNext(loopLag, stepAtMs);
+/** The rate at which the node's budget allows rows to be copied. */
+export function rowBytesPerS(state: WithCopies): number {
+  return (state.wiring.store.budget?.bytesPerSecond ?? Number.POSITIVE_INFINITY) / rowCostOf(state);
 }
 
-export function onLoopLagTimer({ [$copies]: { loopLag } }: WithCopies, { nowMs }: Context): Effects {
-  const lateMs = Math.max(0, nowMs - loopLag.dueAtMs);
-  loopLag.lateMs += freshness * (lateMs - loopLag.lateMs);
-  if (nowMs < loopLag.untilMs) return wakeNext(loopLag, nowMs);
-  loopLag.armed = false;
-  return [];
+/** Charges rows that this node has sent or received, and returns the pause that it asks for. */
+export function chargeRows(state: WithCopies, bytes: number): number {
+  state.wiring.load.pacer?.onChunk();
+  return state.wiring.store.budget?.reserveForCopy(bytes * rowCostOf(state)) ?? 0;
 }
 
-function wakeNext(loopLag: LoopLag, nowMs: number): Effects {
-  loopLag.dueAtMs = nowMs + everyMs;
-  return [wake("loopLag", everyMs)];
+/** Call for each chunk that this node receives. */
+export function spendOnRows(state: WithCopies, pace: CopyRate, bytes: number, sourcePauseMs = 0): void {
+  const pauseMs = Math.max(sourcePauseMs, chargeRows(state, bytes));
+  pace.bytesPerS = rowBytesPerS(state);
+  spend(pace, bytes, pauseMs, state.stepAtMs);
 }
 
 /** Whether the copy must be abandoned before the node runs out of disk space. */

@@ -208,7 +208,6 @@ export type Timer =
   | "digest"
   | "expiry"
   | "follow"
-  | "loopLag"
   | "open"
   | "pausedScans"
   | "pausedWatches"

@@ -35,7 +35,7 @@ export class LoadMonitor {
   /** The CPU quota in cores, if there is one. */
   cpuLimit: number | undefined;
   work: WorkSink | undefined;
-  /** Paces copies by the node's request latency. */
+  /** Is told of each chunk, because copies outside moves must yield to requests too. */
   pacer: MovePacer | undefined;
   /** Rows that this process has read for copies, catch-ups and digests. */
   rowsRead = 0;
@@ -46,11 +46,6 @@ export class LoadMonitor {
   /** Whether the node would serve its requests without strain if there were no copies. */
   get hasHeadroom(): boolean {
     return this.utilization < busyUtilization;
-  }
-
-  /** Under a smaller CPU quota, a worker thread takes its time from the event loop. */
-  get hasWholeCore(): boolean {
-    return (this.cpuLimit ?? 1) >= 1;
   }
 
   /** Samples of the keys that were accessed on local primaries. */

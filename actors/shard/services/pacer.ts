@@ -53,15 +53,16 @@ export function createPacers(): Pacers {
   return { scans: new Pacer(), writes: new Pacer(), watches: new Pacer(), builds: new Pacer() };
 }
 
-const { bytesPerSecond, minReadBytes } = shardTuning.scrubbing;
+const { bytesPerSecond, minReadBytes, busy } = shardTuning.scrubbing;
 const scrubRate: Rate = { name: "scrub", perSecond: bytesPerSecond };
 
 /** Paces the log scrubbing of a node and all its shards. */
 export class ScrubPacer {
   private readonly limiter = new RateLimiter();
 
-  charge(outcome: ReadOutcome, nowMs: number): void {
-    const bytes = Math.max(minReadBytes, outcome.kind === "record" ? outcome.record.bytes.length : 0);
+  charge(outcome: ReadOutcome, cpuUse: number, nowMs: number): void {
+    const minBytes = cpuUse < busy.cpuUse ? minReadBytes : bytesPerSecond / busy.readsPerSecond;
+    const bytes = Math.max(minBytes, outcome.kind === "record" ? outcome.record.bytes.length : 0);
     this.limiter.charge(scrubRate, bytes, nowMs);
   }
 

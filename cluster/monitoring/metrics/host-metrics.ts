@@ -23,22 +23,45 @@ export function hostMetrics({ gauge, counter }: MetricSet, monitor: ClusterMonit
   const read = counter("foreshard_node_read_bytes_total", "Bytes read from disk", ["node"]);
   const written = counter("foreshard_node_written_bytes_total", "Bytes written to disk", ["node"]);
   const lost = counter("foreshard_node_samples_lost_total", "Load samples not delivered", ["node"]);
-  /** Up to release 0.4, a store's metrics were named after LMDB. */
-  const aliased = (define: typeof gauge, name: string, help: string, labels = ["node"]): ReturnType<typeof gauge> => {
-    const own = `foreshard_store_${name}`;
-    const both = [define(own, help, labels), define(`foreshard_lmdb_${name}`, `Alias of ${own}`, labels)];
-    return (...sample) => {
+  const aliased = (define: typeof gauge, [own, former]: [string, string], help: string, labels = ["node"]) => {
+    const both = [define(own, help, labels), define(former, `Alias of ${own}`, labels)];
+    return (...sample: Parameters<ReturnType<typeof gauge>>): void => {
       for (const set of both) set(...sample);
     };
   };
-  const waiting = aliased(gauge, "waiting_bytes", "Bytes not yet flushed");
-  const used = aliased(gauge, "used_bytes", "Bytes of stored keys and values");
-  const file = aliased(gauge, "file_bytes", "Size of the store's files");
-  const entries = aliased(gauge, "entries", "Estimated number of stored keys");
+  const waiting = aliased(
+    gauge,
+    ["foreshard_store_waiting_bytes", "foreshard_lmdb_waiting_bytes"],
+    "Bytes not yet flushed",
+  );
+  const used = aliased(
+    gauge,
+    ["foreshard_store_used_bytes", "foreshard_lmdb_used_bytes"],
+    "Bytes of stored keys and values",
+  );
+  const file = aliased(gauge, ["foreshard_store_file_bytes", "foreshard_lmdb_file_bytes"], "Size of the store's files");
+  const entries = aliased(
+    gauge,
+    ["foreshard_store_entries", "foreshard_lmdb_entries"],
+    "Estimated number of stored keys",
+  );
+  const compacting = aliased(
+    gauge,
+    ["foreshard_store_compacting", "foreshard_lmdb_compacting"],
+    "1 while the store is being rewritten or converted",
+  );
+  const compactions = aliased(
+    counter,
+    ["foreshard_store_compactions_total", "foreshard_lmdb_compactions_total"],
+    "Instances compacted or deleted",
+    ["node", "result"],
+  );
+  const reclaimed = aliased(
+    counter,
+    ["foreshard_store_reclaimed_bytes_total", "foreshard_lmdb_reclaimed_bytes_total"],
+    "Disk space that they returned",
+  );
   const readers = gauge("foreshard_lmdb_readers", "Always 0 since release 0.5", ["node"]);
-  const compacting = aliased(gauge, "compacting", "1 while the store is being rewritten or converted");
-  const compactions = aliased(counter, "compactions_total", "Instances compacted or deleted", ["node", "result"]);
-  const reclaimed = aliased(counter, "reclaimed_bytes_total", "Disk space that they returned");
   const instances = gauge("foreshard_store_instances", "Open RocksDB instances; 0 until the conversion", ["node"]);
   const pending = gauge("foreshard_store_pending_compaction_bytes", "Bytes that compactions have yet to write", [
     "node",

@@ -101,7 +101,7 @@ function connect(setup: Setup): Promise<Connection> {
 }
 
 async function pace({ budget }: Setup, bytes: number): Promise<void> {
-  const waitMs = new IoBudget(budget).reserve(bytes);
+  const waitMs = new IoBudget(budget).reserveForCopy(bytes);
   if (waitMs >= 1) await sleep(waitMs);
 }
 

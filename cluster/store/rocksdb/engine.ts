@@ -206,6 +206,10 @@ export class RocksDbEngine implements Engine {
       if (!this.handles.has(id))
         this.handles.set(id, new Instance(instanceFolder(rootIn(this.context.dir), id), table));
     for (const [id, handle] of this.handles) if (!tables.has(id) && this.handles.delete(id)) handle.close();
+    const [{ io }, { pendingBytes, writeStallMs }] = [this.context, status.stats.compaction];
+    // The binding cannot limit its compactions, so the other background work yields to them.
+    if (pendingBytes > tuning.maxPendingBytes) io.budget.contend();
+    io.writeStallMs += writeStallMs - (this.status?.stats.compaction.writeStallMs ?? 0);
     this.status = status;
     this.cleared.clears.splice(0, this.cleared.clears.length, ...cleared);
     this.instanceKeys = new InstanceKeys(extents, this.instanceKeys.instanceOf);

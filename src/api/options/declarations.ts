@@ -234,8 +234,8 @@ const background = {
   },
   backgroundIo: {
     type: types.whole(1, 10_000, "MiB/s"),
-    default: 64,
-    help: "rate at which a node reads its disk for background work; a quarter of it while requests wait for the disk",
+    default: 128,
+    help: "maximum rate of a node's copies, scans and rewrites together; it falls while they delay requests",
     setting: "backgroundMiBPerSecond",
   },
   scrubRate: {

@@ -175,10 +175,8 @@ const chunk = z.object({
   ...source,
   /** The fragment's timestamp at that position; 0 from older nodes. */
   stampMs: z.number().default(0),
-  /** The source's timer lag, a measure of its load. */
+  /** The pause that the source asks for. Release 0.4 sends its timer lag, and slows down from 12 ms. */
   lateMs: z.number().nonnegative(),
-  /** The source has at least one core, and reads such chunks on a worker thread whenever one is free. */
-  isOffLoop: z.boolean().optional(),
   /** The demand on the source is well below its capacity. */
   hasHeadroom: z.boolean().optional(),
   /** The source could send its rows as files. */
@@ -222,7 +220,7 @@ const pulled = z.object({
   /** All rows of `covered`, the part of the range that was read. */
   rows: z.array(z.tuple([bytes, bytes])),
   covered: z.object({ from: bytes, to: bytes.nullable() }).nullable(),
-  /** The source's timer lag, a measure of its load. Absent in earlier versions. */
+  /** As in a chunk. */
   lateMs: z.number().nonnegative().default(0),
   /** XXH64 over keys and values. */
   digest: bytes,

@@ -38,6 +38,8 @@ export interface DiskHealth {
   readonly readMs: number;
   /** The share of the time in which a request was waiting for a device read. */
   readonly ioWait: number;
+  /** The share of the time in which writes were waiting for compactions. Absent if none was. */
+  readonly writeStall?: number | undefined;
   /** Device reads per second that the disk sustains. Absent until it has reached that limit, unless `--disk-reads` states it. */
   readonly readLimit?: number | undefined;
   /** The share of the disk's measured or assumed limit that requests use. */

@@ -123,12 +123,14 @@ export function stallText(stalledMs: number): string {
   return `the disk has not completed a pending read or write for ${Math.round(stalledMs / 1000)} s`;
 }
 
-export function diskText({ readsPerSecond, readMs, writtenBytesPerSecond, cacheHitRate, ioWait }: DiskHealth): string {
+export function diskText(disk: DiskHealth): string {
+  const { readsPerSecond, readMs, writtenBytesPerSecond, cacheHitRate, ioWait, writeStall } = disk;
   return [
     `${Math.round(readsPerSecond)} disk reads/s taking ${Math.round(readMs)} ms`,
     `${Math.round(writtenBytesPerSecond / 2 ** 20)} MiB/s written`,
     `cache hit rate ${percent(cacheHitRate)}`,
     `I/O wait ${percent(ioWait)}`,
+    ...(writeStall === undefined ? [] : [`writes wait for compactions ${percent(writeStall)} of the time`]),
   ].join(", ");
 }
 

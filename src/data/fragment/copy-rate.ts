@@ -1,6 +1,5 @@
-// Throttles a replica copy to the rate that both hosts sustain without lag, or that the deadline requires if higher.
-// - The rate stays between the floor and the ceiling. A copy that is not urgent may have a lower floor.
-// - The rate grows only while it holds the copy back, so that a decrease takes effect at once.
+// Keeps a copy of rows between its floor and its ceiling. Within them, the budgets of its two nodes decide its rate.
+// - A copy that is not urgent may have a lower floor. A deadline raises the floor.
 // - The cost is the bytes received plus a fixed overhead per entry.
 // - Slower copies use smaller chunks, because each chunk blocks both hosts while it is processed.
 
@@ -24,37 +23,19 @@ export const defaultCopyBounds: CopyBounds = {
 
 export interface CopyRate {
   readonly limits: CopyBounds;
-  /** The rate that event-loop delay currently allows. */
+  /** The rate that the node's budget allowed at the last chunk. */
   bytesPerS: number;
   /** The rate required to meet the deadline, or 0 if there is none. */
   neededBytesPerS: number;
-  /** The rate that applies regardless of event-loop delay. */
-  floorBytesPerS: number;
-  /** Bytes that may be sent now; negative if more has been sent than the rate allows. */
-  credit: number;
-  creditAtMs: number;
-  /** The copy has waited for credit since the last adjustment. */
-  hasWaited: boolean;
-  adjustedAtMs: number;
-  decreasedAtMs: number;
+  /** Requests keep one of the two nodes busy, so slowing down would only postpone the relief that the copy brings. */
+  isUrgent: boolean;
+  /** The time from which the next chunk may be requested. */
+  dueMs: number;
+  /** The last chunk was followed by a pause, so requesting several at once would only cause bursts. */
+  isHeldBack: boolean;
 }
 
-/** Slow start: without lag, the rate reaches the ceiling within a second. */
-const startBytesPerS = 8 * mib;
-const adjustEveryMs = 50;
-/** The measured delay is a moving average, so one stall is reported several times. It must count only once. */
-const decreaseEveryMs = 400;
-/** The event-loop delay of an idle node stays below this. */
-const idleDelayMs = 4;
-export const strainedLateMs = 12;
-const growth = 1.25;
-/** A busy node is never idle, so the rate must also recover, slowly, while the delay is moderate. */
-const busyGrowth = 1.05;
-const decrease = 0.6;
-const offLoopFloors = 4;
-/** Commit latency above the minimum. Less than this is also caused by a busy CPU, or by the size of the commits. */
-const overloadedDiskMs = 500;
-/** Maximum accumulated credit, in milliseconds at the current rate. */
+/** A timer that fires this late does not lower the rate. */
 const burstMs = 12;
 /** Chunk size, in milliseconds at the current rate. */
 const chunkMs = 16;
@@ -67,55 +48,20 @@ const minEntryBytes = 128;
 const minEntries = 64;
 const maxEntries = 1024;
 
-/** `movePace` is that of the node's `MovePacer`. */
-export function createCopyRate(limits: CopyBounds, nowMs: number, movePace = 1): CopyRate {
-  const { floorBytesPerS, ceilingBytesPerS } = limits;
-  const bytesPerS = Math.min(ceilingBytesPerS, movePace * startBytesPerS);
-  const times = { creditAtMs: nowMs, adjustedAtMs: nowMs, decreasedAtMs: Number.NEGATIVE_INFINITY };
-  return { limits, bytesPerS, neededBytesPerS: 0, floorBytesPerS, credit: 0, hasWaited: false, ...times };
+export function createCopyRate(limits: CopyBounds, bytesPerS = limits.ceilingBytesPerS): CopyRate {
+  return { limits, bytesPerS, neededBytesPerS: 0, isUrgent: true, dueMs: Number.NEGATIVE_INFINITY, isHeldBack: false };
 }
 
-/** Adapts the rate to `lateMs`, the larger event-loop delay of the source and the destination. */
-export function adjustCopyRate(pace: CopyRate, lateMs: number, nowMs: number): void {
-  if (nowMs - pace.adjustedAtMs < adjustEveryMs) return;
-  pace.adjustedAtMs = nowMs;
-  if (lateMs < strainedLateMs && pace.hasWaited)
-    pace.bytesPerS = clamp(pace, pace.bytesPerS * (lateMs <= idleDelayMs ? growth : busyGrowth));
-  pace.hasWaited = false;
-  if (lateMs < strainedLateMs || nowMs - pace.decreasedAtMs < decreaseEveryMs) return;
-  pace.decreasedAtMs = nowMs;
-  pace.bytesPerS = clamp(pace, pace.bytesPerS * decrease);
-}
-
-export interface CopyConditions {
-  /** Requests keep one of the two nodes busy, so slowing down would only postpone the relief that the copy brings. */
-  readonly isUrgent: boolean;
-  /** The rows bypass both event loops. */
-  readonly isOffLoop: boolean;
-  readonly diskLateMs: number;
-}
-
-export function adjustFloor(pace: CopyRate, { isUrgent, isOffLoop, diskLateMs }: CopyConditions): void {
-  const { floorBytesPerS, relaxedFloorBytesPerS } = pace.limits;
-  const urgent = floorBytesPerS * (isOffLoop && diskLateMs < overloadedDiskMs ? offLoopFloors : 1);
-  pace.floorBytesPerS = isUrgent ? urgent : (relaxedFloorBytesPerS ?? urgent);
-}
-
-export function rateOf(pace: CopyRate): number {
-  return clamp(pace, Math.max(pace.bytesPerS, pace.neededBytesPerS));
+/** Accounts for a chunk. `pauseMs` is the longer of the pauses that the two nodes ask for. */
+export function spend(pace: CopyRate, bytes: number, pauseMs: number, nowMs: number): void {
+  const endAt = (bytesPerS: number): number => Math.max(pace.dueMs, nowMs - burstMs) + (1000 * bytes) / bytesPerS;
+  pace.dueMs = Math.max(endAt(pace.limits.ceilingBytesPerS), Math.min(nowMs + pauseMs, endAt(floorOf(pace))));
+  pace.isHeldBack = pace.dueMs > nowMs + burstMs;
 }
 
 /** Milliseconds until the next chunk may be requested. */
-export function waitMs(pace: CopyRate, nowMs: number): number {
-  const rate = rateOf(pace);
-  pace.credit = Math.min((rate * burstMs) / 1000, pace.credit + ((nowMs - pace.creditAtMs) * rate) / 1000);
-  pace.creditAtMs = nowMs;
-  pace.hasWaited ||= pace.credit < 0;
-  return pace.credit >= 0 ? 0 : (-pace.credit * 1000) / rate;
-}
-
-export function spend(pace: CopyRate, bytes: number): void {
-  pace.credit -= bytes;
+export function waitMs({ dueMs }: CopyRate, nowMs: number): number {
+  return Math.max(0, dueMs - nowMs);
 }
 
 /** The size of a chunk whose rows are read or compared on the event loop. */
@@ -128,11 +74,7 @@ export function sealedChunkBytesOf(pace: CopyRate): number {
   return bytesWithin(pace, sealedChunkMs);
 }
 
-function bytesWithin(pace: CopyRate, ms: number): number {
-  return Math.min(pace.limits.chunkBytes, Math.max(smallestChunkBytes, Math.round((rateOf(pace) * ms) / 1000)));
-}
-
-/** The credit consumed by `count` entries with a total size of `bytes`. */
+/** The cost of `count` entries with a total size of `bytes`. */
 export function costBytes(bytes: number, count: number): number {
   return bytes + count * entryBytes;
 }
@@ -142,6 +84,12 @@ export function entriesWithin(bytes: number): number {
   return Math.min(maxEntries, Math.max(minEntries, Math.floor(bytes / minEntryBytes)));
 }
 
-function clamp({ floorBytesPerS, limits }: CopyRate, bytesPerS: number): number {
-  return Math.min(limits.ceilingBytesPerS, Math.max(floorBytesPerS, bytesPerS));
+function bytesWithin(pace: CopyRate, ms: number): number {
+  const { ceilingBytesPerS, chunkBytes } = pace.limits;
+  const bytesPerS = Math.min(ceilingBytesPerS, Math.max(floorOf(pace), pace.bytesPerS));
+  return Math.min(chunkBytes, Math.max(smallestChunkBytes, Math.round((bytesPerS * ms) / 1000)));
+}
+
+function floorOf({ limits, isUrgent, neededBytesPerS }: CopyRate): number {
+  return Math.max(neededBytesPerS, (isUrgent ? undefined : limits.relaxedFloorBytesPerS) ?? limits.floorBytesPerS);
 }

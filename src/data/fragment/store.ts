@@ -42,6 +42,17 @@ export interface DigestControl {
   rebuild(rows: StoreClear): void;
 }
 
+/** The one rate that a node's copies, scans and rewrites share, on all its threads. */
+export interface BackgroundBudget {
+  readonly bytesPerSecond: number;
+  /** Lowers the rate to this fraction, while moves make requests slow. */
+  setShare(share: number): void;
+  /** Limits background reads while requests use the disk too. */
+  setSpareReads(perSecond: number): void;
+  /** Charges a part of a copy, and returns how many milliseconds it must wait. That is short, since a peer waits too. */
+  reserveForCopy(bytes: number): number;
+}
+
 export interface Store {
   get(key: Bytes): Bytes | undefined;
   /**
@@ -62,8 +73,7 @@ export interface Store {
   /** Whether so many commits wait for the disk that new writes should wait too. */
   needsBackpressure?(): boolean;
   io?(): StoreIo;
-  /** Limits background reads while requests use the disk too. */
-  setSpareReads?(perSecond: number): void;
+  readonly budget?: BackgroundBudget;
   /** Called once no node can be downgraded to a release that cannot read a store on RocksDB. */
   allowConversion?(): void;
   /** Must precede the first entry of an index, so that the store can keep each entry with its row. */
@@ -128,6 +138,8 @@ export interface StoreIo {
   readonly readBusyMs: number;
   /** Disk reads of scrubbing, copies, index builds and other background work. */
   readonly backgroundReads: number;
+  /** Time for which commits have waited for the flushes and compactions of RocksDB. */
+  readonly writeStallMs?: number;
   /** Not cumulative: for how long reads or commits have been outstanding without any of them completing. */
   readonly stalledMs: number;
 }

@@ -17,6 +17,7 @@ export const diskLoadSchema = z.object({
   cacheHitRate: amount,
   readMs: amount,
   ioWait: amount,
+  writeStall: amount.optional(),
   readLimit: amount.optional(),
   utilization: amount,
   /** Set while the disk is at its limit: what keeps it there. */
@@ -54,6 +55,8 @@ export const diskTuning = {
   minContendedReadMs: 10,
   /** Turns of the event loop between the submission of a read and its result. */
   turnsPerRead: 3,
+  /** Writes are at their limit if they wait for compactions this much of the time, even before a backlog forms. */
+  minWriteStall: 0.5,
   /** Device traffic beyond this much for each read of a request, or unit of write work, is due to background work. */
   maxBytesPerRead: 32 * 1024,
   maxBytesPerWriteWork: 64 * 1024,
@@ -117,9 +120,13 @@ export class DiskMeter {
     const { spanMs, counters } = window;
     const { before } = this;
     this.before = counters;
-    const rateOf = (name: keyof DiskCounters): number => (Math.max(0, counters[name] - before[name]) * 1000) / spanMs;
+    const rateOf = (name: keyof DiskCounters): number =>
+      (Math.max(0, (counters[name] ?? 0) - (before[name] ?? 0)) * 1000) / spanMs;
     const [reads, writeWork] = [rateOf("diskReads"), (window.writeWork * 1000) / spanMs];
+    const writeStall = Math.min(1, rateOf("writeStallMs") / 1000);
+    const isBehind = window.isBehind || writeStall >= diskTuning.minWriteStall;
     const traffic: Traffic = {
+      ...(writeStall > 0 && { writeStall }),
       readsPerSecond: reads,
       backgroundReadsPerSecond: rateOf("backgroundReads"),
       readBytesPerSecond: rateOf("readBytes"),
@@ -128,7 +135,7 @@ export class DiskMeter {
       readMs: reads === 0 ? 0 : rateOf("readWaitMs") / reads,
       ioWait: Math.min(1, rateOf("readBusyMs") / 1000),
     };
-    const queue = areReadsQueueing(traffic, window) ? "reads" : window.isBehind ? "writes" : undefined;
+    const queue = areReadsQueueing(traffic, window) ? "reads" : isBehind ? "writes" : undefined;
     // Either the number of operations or their bytes may be what is limited.
     const shareOfReads = queue === "reads" ? reads / (reads + traffic.backgroundReadsPerSecond) : 1;
     const share = Math.min(shareOfReads, shareOfBytes(traffic, writeWork));

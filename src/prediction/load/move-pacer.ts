@@ -1,8 +1,10 @@
 // Paces a node's part in moves by its request latency, with additive increase and multiplicative decrease.
+// - The pace limits the number of moves, and its square is the share of the node's background budget.
 // - The baseline is the p99 without moves. Moves may raise it by less than a factor of two.
 // - Latency that persists at the minimum pace is not caused by the moves, and becomes part of the baseline. The moves
 //   that relieve an overloaded node are therefore slowed only briefly.
 
+import type { BackgroundBudget } from "../../data/fragment/store.js";
 import { LatencyHistogram } from "./latency-histogram.js";
 
 export const minPace = 1 / 8;
@@ -24,9 +26,9 @@ const windowsBeforeAdapting = 4;
 export class MovePacer {
   /** The fraction of the maximum number of concurrent moves that the node accepts. */
   pace = 1;
+  budget: Pick<BackgroundBudget, "setShare"> | undefined;
   private readonly window = new LatencyHistogram();
   private readonly baseline = new LatencyHistogram();
-  private isSlow = false;
   private hasCopied = false;
   private slowAtMinPace = 0;
 
@@ -34,10 +36,10 @@ export class MovePacer {
     this.window.add(latencyMs, operations);
   }
 
-  /** Call for each chunk that the node sends or receives. Returns whether the copy should slow down. */
-  onChunk(): boolean {
+  /** Call for each chunk that the node sends or receives. */
+  onChunk(): void {
     this.hasCopied = true;
-    return this.isSlow;
+    this.budget?.setShare(this.pace ** 2);
   }
 
   /** Call a few times per second. */
@@ -45,12 +47,13 @@ export class MovePacer {
     const { window } = this;
     const isMoving = hasMoves || this.hasCopied;
     this.hasCopied = false;
-    this.isSlow = isMoving && window.quantile(0.99) > this.limitMs(objectiveMs);
-    this.slowAtMinPace = this.isSlow && this.pace === minPace ? this.slowAtMinPace + 1 : 0;
+    const isSlow = isMoving && window.quantile(0.99) > this.limitMs(objectiveMs);
+    this.slowAtMinPace = isSlow && this.pace === minPace ? this.slowAtMinPace + 1 : 0;
     if (window.total > 0 && (!isMoving || this.slowAtMinPace > windowsBeforeAdapting))
       this.baseline.merge(window, baselineDecay);
     if (!isMoving) this.pace = window.total > 0 ? startPace : 1;
-    else this.pace = this.isSlow ? Math.max(minPace, this.pace * decrease) : Math.min(1, this.pace + increase);
+    else this.pace = isSlow ? Math.max(minPace, this.pace * decrease) : Math.min(1, this.pace + increase);
+    this.budget?.setShare(isMoving ? this.pace ** 2 : 1);
     window.clear();
   }
 

@@ -39,15 +39,6 @@ describe("shard: reading a copy's chunks ahead", () => {
     assert.deepEqual(second()?.cursor, first()?.nextCursor);
   });
 
-  it("allows the higher rate only if it has a whole core", () => {
-    const isOffLoop = (cpuLimit: number | undefined): boolean | undefined => {
-      const { n1, ask } = source();
-      n1.services.load.cpuLimit = cpuLimit;
-      return ask(0, emptyBytes)()?.isOffLoop;
-    };
-    assert.deepEqual([undefined, 1, 0.5].map(isOffLoop), [true, true, false]);
-  });
-
   it("sends plain rows to a destination of an older version", () => {
     assert.equal(isSealed(source().ask(0, emptyBytes, {})()), false);
   });

@@ -1,13 +1,17 @@
 import assert from "node:assert/strict";
 import { chunkDigest } from "../../../src/data/fragment/chunk.js";
 import { type CopyBounds, defaultCopyBounds } from "../../../src/data/fragment/copy-rate.js";
-import { MovePacer } from "../../../src/prediction/load/move-pacer.js";
+import type { BackgroundBudget } from "../../../src/data/fragment/store.js";
 import { testHash } from "../../hash.js";
 import { child, FakeLog, finish, fragment, get, Node, put, servingAlone, write } from "./replica-world.js";
 
 const rows = 3000;
 /** A rate that allows 1,024 rows per chunk. */
 const fullChunks = { floorBytesPerS: 22 * 1024 * 1024 };
+
+function budgetOf(reserveForCopy: BackgroundBudget["reserveForCopy"]): BackgroundBudget {
+  return { bytesPerSecond: 1, setShare: () => undefined, setSpareReads: () => undefined, reserveForCopy };
+}
 
 /** `n1` has more rows than fit in one chunk. Its log is trimmed to the last record, so new replicas must copy. */
 function trimmed(
@@ -328,9 +332,7 @@ describe("shard: copying", () => {
       const [floorBytesPerS, ceilingBytesPerS] = [64 * 1024, 64 * 1024];
       const { n1, n2 } = trimmed(1024, { floorBytesPerS, ceilingBytesPerS, relaxedFloorBytesPerS: 8 * 1024 });
       [n1.services.load.utilization, n2.services.load.utilization] = [source, destination];
-      n1.services.load.pacer = new MovePacer();
-      n1.services.load.pacer.replied(1000, 100);
-      n1.services.load.pacer.closeWindow(true, 100);
+      n1.store.budget = budgetOf(() => 1000);
       let round = 0;
       for (; n2.state === "copying" && round < 20_000; round++) {
         n2.letAnswer(n1);
@@ -343,22 +345,22 @@ describe("shard: copying", () => {
     assert.ok(relaxed > 3 * urgent, `${relaxed} rounds against ${urgent}`);
   });
 
-  it("slows down when disk latency rises, because log appends share the disk", () => {
-    const rounds = (diskMs: number): number => {
-      const { n1, n2 } = trimmed(512, { floorBytesPerS: 1024, ceilingBytesPerS: 512 * 1024 });
-      n2.diskIsSlow = true;
-      for (let round = 1; round < 10_000; round++) {
-        n2.letAnswer(n1);
-        n2.pass(round < 5 ? 5 : diskMs);
-        n2.sync();
-        n2.settle();
-        if (n2.state !== "copying") return round;
-      }
-      return 0;
-    };
-    const steady = rounds(5);
-    const late = rounds(100);
-    assert.ok(steady > 0 && late > steady * 1.5, `${steady} rounds of a steady disk, ${late} of one that became slow`);
+  it("charges the budgets of both nodes, and more under a CPU quota", () => {
+    const { n1, n2 } = trimmed(1024);
+    const charged = { source: 0, destination: 0 };
+    const charging = (side: keyof typeof charged) =>
+      budgetOf((bytes) => {
+        charged[side] += bytes;
+        return 0;
+      });
+    [n1.store.budget, n2.store.budget] = [charging("source"), charging("destination")];
+    n2.services.load.cpuLimit = 0.1;
+    for (let round = 0; n2.state === "copying" && round < 20_000; round++) {
+      n2.letAnswer(n1);
+      n2.pass(20);
+    }
+    assertSame(n2, n1);
+    assert.ok(charged.source > 10 * rows && charged.destination > 8 * charged.source, JSON.stringify(charged));
   });
 
   it("restarts if the source's range changes", () => {

@@ -37,7 +37,7 @@ import {
 } from "../../../src/data/fragment/layout.js";
 import { decodeRecord } from "../../../src/data/fragment/record.js";
 import { decodeReplicaMetadata } from "../../../src/data/fragment/replica.js";
-import type { Compression, Store, StoreEntry } from "../../../src/data/fragment/store.js";
+import type { BackgroundBudget, Compression, Store, StoreEntry } from "../../../src/data/fragment/store.js";
 import { decodeWindowEntry } from "../../../src/data/fragment/window.js";
 import { prepareIndexes } from "../../../src/data/indexes/entries.js";
 import { decodeDocument, encodeDocument } from "../../../src/data/query/document.js";
@@ -140,6 +140,7 @@ class MapStore implements Store {
   private readonly sorted = new SimStore("replica");
   readonly digests = this.sorted.digests;
   compression?: Compression;
+  budget?: BackgroundBudget;
   cache: SimCache | undefined;
   evict(): void {
     this.cache ??= new SimCache(this.sorted, { keepMs: 1, hitRate: 0, slowestMs: 0 }, () => 0, seededRandom(1));

@@ -39,6 +39,13 @@ describe("background I/O budget", () => {
     assert.deepEqual(delaysAt(3000), [0, 100]);
   });
 
+  it("gives copies the node's share, and lets none of them wait or owe more than half a second", () => {
+    const budget = IoBudget.of(1e6);
+    budget.setShare(0.25);
+    const delays = Array.from({ length: 5 }, () => budget.reserveForCopy(1e5, 0));
+    assert.deepEqual([delays, budget.reserve(0, 0), budget.bytesPerSecond], [[0, 400, 500, 500, 500], 800, 250_000]);
+  });
+
   it("takes an eighth of a slow disk that requests saturate", () => {
     const budget = IoBudget.of();
     // 64 queued reads at 100 a second.

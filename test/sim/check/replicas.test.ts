@@ -37,11 +37,11 @@ describe("timeout for copies", () => {
     const writes = [row, ...remembered].map((key) => ({ key, value: new Uint8Array(valueBytes) }));
     store.commit(writes, [], undefined);
 
-    const pace = createCopyRate({ floorBytesPerS: bytesPerS, ceilingBytesPerS: bytesPerS, chunkBytes: 256 }, 0);
+    const pace = createCopyRate({ floorBytesPerS: bytesPerS, ceilingBytesPerS: bytesPerS, chunkBytes: 256 });
     let neededMs = 0;
     for (const _ of writes) {
       neededMs += waitMs(pace, neededMs);
-      spend(pace, costBytes(valueBytes, 1));
+      spend(pace, costBytes(valueBytes, 1), 0, neededMs);
     }
     const givenMs = copyMs(emptyReplica(fragment, shelf, { from: emptyBytes, to: undefined }), store, bytesPerS);
     assert.ok(neededMs > 40_000, `only ${neededMs} ms: too short to judge`);

@@ -47,12 +47,12 @@ describe("the pace of moves", () => {
     );
   });
 
-  it("slows a copy that is not part of a move, until no request is slow", () => {
-    const pacer = steadyAt(5);
-    const before = pacer.onChunk();
+  it("lowers the background budget during a copy that is not part of a move, and only then", () => {
+    const [pacer, shares] = [steadyAt(5), [] as number[]];
+    pacer.budget = { setShare: (share) => shares.push(share) };
     run(pacer, 1, false, () => 50);
-    const during = pacer.onChunk();
-    pacer.closeWindow(false, objectiveMs);
-    assert.deepEqual([before, during, pacer.onChunk()], [false, true, false]);
+    pacer.onChunk();
+    run(pacer, 2, false, () => 500);
+    assert.deepEqual(shares, [1, 1 / 16, 1 / 64, 1]);
   });
 });

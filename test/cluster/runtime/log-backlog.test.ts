@@ -1,22 +1,5 @@
 import assert from "node:assert/strict";
-import { BackgroundPacer } from "../../../cluster/runtime/background-pacer.js";
 import { LogBacklog } from "../../../cluster/runtime/log-backlog.js";
-
-describe("background I/O", () => {
-  it("runs at once on an idle host, and one task at a time on a busy one", async () => {
-    let utilization = 0;
-    const pacer = new BackgroundPacer(() => utilization);
-    let started = 0;
-    const run = () => new Promise((resolve) => pacer.run(() => resolve(started++)));
-    void run();
-    utilization = 1;
-    const [second, third] = [run(), run()];
-    assert.equal(started, 1);
-    await second;
-    assert.equal(started, 2);
-    await third;
-  });
-});
 
 describe("the log backlog", () => {
   it("keeps the order and calls for backpressure while it is large", () => {
