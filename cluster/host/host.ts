@@ -81,8 +81,12 @@ export async function startHost(planned: HostSpec, compose: Compose = roles[plan
   const [limitMiB, alone] = [memoryLimitMiB(), { nodes: 1, routers: 0, natsServers: 0 }];
   const shortage = planned.role === "node" ? memoryError(limitMiB, alone) : undefined;
   if (shortage !== undefined) return fail("CONFIG", shortage);
-  const { bufferBytes } = planMemory(limitMiB, alone);
-  const spec = (planned.bufferBytes ?? 0) > bufferBytes ? { ...planned, bufferBytes } : planned;
+  const own = planMemory(limitMiB, alone);
+  const spec = {
+    ...planned,
+    ...((planned.bufferBytes ?? 0) > own.bufferBytes && { bufferBytes: own.bufferBytes }),
+    ...((planned.storeBytes ?? 0) > own.storeBytes && { storeBytes: own.storeBytes }),
+  };
   const log = openLog(
     { level: spec.logLevel ?? "info", ...(spec.logToFile ? { file: join(spec.dataDir, "host.log") } : {}) },
     { host: spec.id, role: spec.role },
@@ -125,12 +129,13 @@ async function openAndRun(spec: HostSpec, compose: Compose, log: OpenLog): Promi
 async function storeOf(spec: HostSpec, log: Log): Promise<Result<NodeStore | undefined>> {
   if (spec.role !== "node") return ok(undefined);
   const { openStore } = await import("../store/store.js");
-  const { backgroundMiBPerSecond: rate, bufferBytes, mayRollBack } = spec;
+  const { backgroundMiBPerSecond: rate, bufferBytes, storeBytes, mayRollBack } = spec;
   const backgroundBytesPerSecond = rate === undefined ? undefined : rate * 2 ** 20;
   return openStore(join(spec.dataDir, "store"), randomUUID, {
     log,
     mayRollBack,
     bufferBytes,
+    storeBytes,
     backgroundBytesPerSecond,
   });
 }

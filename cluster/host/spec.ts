@@ -50,6 +50,8 @@ export interface HostSpec extends HostSettings {
   readonly natsFolders?: readonly string[];
   /** Size of each request queue and of the store's write buffer. Default: see `limits`. */
   readonly bufferBytes?: number;
+  /** The memory of the store's cache and RocksDB's write buffers. */
+  readonly storeBytes?: number;
   readonly timing: Timing;
   /** Timeout for leaving the cluster gracefully. */
   readonly leaveLimitMs: number;

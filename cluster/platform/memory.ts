@@ -15,6 +15,8 @@ export interface MemoryPlan {
   readonly routerHeap: HeapLimits;
   /** The size of each request queue and store buffer. */
   readonly bufferBytes: number;
+  /** Each node's memory for RocksDB: its block cache and write buffers. */
+  readonly storeBytes: number;
   /** The soft limit of each nats-server, near which it collects garbage more often. */
   readonly natsMiB: number;
 }
@@ -29,7 +31,7 @@ const MiB = 1024 * 1024;
 const fallbackMiB = 4096;
 /** A host with this much memory gets full-sized buffers. */
 const ampleMiB = 512;
-const shares = { hosts: 0.25, nats: 0.15 };
+const shares = { hosts: 0.25, nats: 0.15, stores: 1 / 12 };
 /** Memory for the supervisor and control host, and for each node, router and NATS server. */
 const minimum = { baseMiB: 128, eachMiB: 32 };
 
@@ -74,10 +76,12 @@ export function planMemory(limitMiB: number, { nodes, routers, natsServers }: Pr
     oldMiB: clamp(limitMiB / 2, 256, 4096),
     youngMiB: hostMiB >= 256 ? 48 : hostMiB >= 64 ? 24 : 12,
   };
+  const bufferMiB = clamp(hostMiB / 8, 16, ampleMiB / 8);
   return {
     heap: hostMiB >= ampleMiB ? undefined : heap,
     routerHeap: hostMiB >= ampleMiB ? { ...heap, youngMiB: 192 } : heap,
-    bufferBytes: clamp(hostMiB / 8, 16, ampleMiB / 8) * MiB,
+    bufferBytes: bufferMiB * MiB,
+    storeBytes: clamp((limitMiB * shares.stores) / Math.max(1, nodes), 4 * bufferMiB, Number.POSITIVE_INFINITY) * MiB,
     natsMiB: clamp((limitMiB * shares.nats) / Math.max(1, natsServers), 128, Number.POSITIVE_INFINITY),
   };
 }

@@ -27,6 +27,8 @@ export interface StoreOptions {
   readonly backgroundBytesPerSecond?: number | undefined;
   /** Writes that the store buffers before it applies backpressure. */
   readonly bufferBytes?: number | undefined;
+  /** The memory for RocksDB's block cache and write buffers. */
+  readonly storeBytes?: number | undefined;
   /** Replaces the limits of a store on RocksDB. */
   readonly sizing?: Partial<Sizing>;
   /** The interval at which a store on LMDB checks whether it can be converted. */
@@ -59,7 +61,7 @@ async function openEngine(
   { log = () => undefined, mayRollBack, bufferBytes = limits.storeBufferBytes, checkEveryMs, ...more }: StoreOptions,
 ): Promise<Result<NodeStore>> {
   const { dir } = context;
-  const sizing = { ...sizingFor(bufferBytes), ...more.sizing };
+  const sizing = { ...sizingFor(more.storeBytes ?? 4 * bufferBytes), ...more.sizing };
   const rocksDb = await loadRocksDb();
   const staysOnLmdb = existsSync(lmdbFileIn(dir)) || mayRollBack === true || !rocksDb.ok;
   if (usesRocksDb(dir) || !staysOnLmdb)

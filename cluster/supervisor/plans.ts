@@ -107,6 +107,7 @@ type Named = Pick<HostSpec, "role" | "id" | "zone" | "incarnation" | "capacityLi
 
 function specOf(options: StartOptions, ground: HostEnvironment, named: Named): HostSpec {
   const { dataDir, inner, copies, version } = ground;
+  const { bufferBytes, storeBytes } = memoryPlanOf(options);
   const clusterVersion = ground.clusterVersion();
   const managedServers = options.nats === undefined ? dataDir.facts.natsServers : 0;
   return {
@@ -132,7 +133,8 @@ function specOf(options: StartOptions, ground: HostEnvironment, named: Named): H
     snapshotEvery: supervisorTuning.snapshotEvery,
     logRetainBytes: logTuning.retainBytes,
     natsFolders: Array.from({ length: managedServers }, (_, index) => serverFolder(dataDir.path, index)),
-    bufferBytes: memoryPlanOf(options).bufferBytes,
+    bufferBytes,
+    storeBytes,
     timing: defaultTiming,
     leaveLimitMs: supervisorTuning.leaveLimitMs,
     logToFile: options.logTo === "files",

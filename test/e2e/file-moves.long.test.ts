@@ -1,12 +1,12 @@
 // Real nodes with stores on RocksDB move a fragment as files, under writes. The stores are new, or were converted.
 
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { MoveInfo } from "../../cluster/client/index.js";
 import { until } from "../../cluster/nats-server/until.js";
 import { seededRandom } from "../../src/base/kernel/random.js";
-import { filesIn } from "../cluster/store/rocksdb/files.js";
+import { filesIn, flip } from "../cluster/store/rocksdb/files.js";
 import { hangMs } from "../hang.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
@@ -134,5 +134,29 @@ function movesBetweenStores(this: Mocha.Suite, areConverted: boolean): void {
   it("has all rows after a restart", async () => {
     await guarded.restart();
     await assertIndexed();
+  });
+
+  it("repairs a replica whose files a verification finds damaged, without stopping its node", async () => {
+    const { admin, cluster } = guarded.client;
+    await admin.createTable({ name: "thrice", key: "number", fragments: 1 });
+    const docs = Array.from({ length: 1000 }, () => ({ text: random.hex(400) }));
+    await Promise.all(docs.map((doc, key) => guarded.client.table("thrice").put(key, doc)));
+    const { primary } = (await cluster.fragments("thrice"))[0] ?? assert.fail();
+    const victim = nodes.find((node) => node !== primary) ?? assert.fail();
+    const instances = join(guarded.cluster.dataDir, "nodes", victim, "store/rocksdb/instances");
+    const marker = docs[100]?.text.slice(100, 124) ?? assert.fail();
+    const ownFile = (): string | undefined =>
+      filesIn(instances, ".sst").find((file) => !file.includes("/instances/0/") && readFileSync(file).includes(marker));
+    const agrees = async (): Promise<boolean> =>
+      (await cluster.verify("thrice", undefined, true))[0]?.verified?.agree.length === nodes.length;
+    assert.ok(await until(async () => ownFile() !== undefined, hangMs, 50));
+    assert.ok(await until(agrees, hangMs, 200));
+    const file = ownFile() ?? assert.fail();
+    flip(file, readFileSync(file).indexOf(marker));
+    const isRepaired = async (): Promise<boolean> =>
+      (await agrees()) && (await cluster.incidents()).some(({ what }) => what === "replicaRepaired");
+    assert.ok(await until(isRepaired, hangMs, 200), JSON.stringify(await cluster.incidents()));
+    assert.equal(existsSync(file), false);
+    assert.deepEqual(guarded.notices, []);
   });
 }

@@ -9,6 +9,7 @@ const test = (name, description, env = {}) => ({
 
 export const programs = {
   bench: {
+    amplification: lab("bench/amplification", "what a write costs a store that is much larger than its buffers"),
     backtests: lab("bench/backtests", "backtests of several traces, in one table"),
     forecast: lab("bench/forecast", "forecast accuracy on recorded traces"),
     large: lab("bench/large", "a table that is much larger than memory, beside PostgreSQL and MongoDB"),

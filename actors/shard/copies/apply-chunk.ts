@@ -1,17 +1,12 @@
 // Turns a chunk of a copy into one commit of rows, request ids, index entries and the cursor.
-// The entries of one chunk are spread over the whole index, so writing them at once would rewrite a page for each. Those
-// of new rows are therefore collected over many chunks and written in key order.
-// Invariant: the stored cursor does not pass a row whose entries are unwritten. After an interruption such rows are
-// compared again, which derives their entries.
 
 import type { CopyChunk } from "../../../src/api/protocol/peer.js";
 import { type Bytes, byteText, copyBytes, emptyBytes, joinBytes } from "../../../src/base/kernel/bytes.js";
 import type { Effect, Effects, StoreWrite } from "../../../src/base/kernel/effect.js";
-import { KeySorter } from "../../../src/base/kernel/key-sorter.js";
 import { matchesPart, readChunk, rowsPart } from "../../../src/data/fragment/chunk.js";
 import { costBytes } from "../../../src/data/fragment/copy-rate.js";
 import { comparedPerCopied } from "../../../src/data/fragment/delta.js";
-import { indexOfKey, positionOfRowKey, rowKeyBytes, writeRowKey } from "../../../src/data/fragment/layout.js";
+import { positionOfRowKey, rowKeyBytes, writeRowKey } from "../../../src/data/fragment/layout.js";
 import { contains } from "../../../src/data/fragment/range.js";
 import { type CopyProgress, metadataWrite } from "../../../src/data/fragment/replica.js";
 import { SealedWrite } from "../../../src/data/fragment/sealed-write.js";
@@ -20,7 +15,7 @@ import { resumableCursor } from "../../../src/data/fragment/window-transfer.js";
 import { indexWrites } from "../../../src/data/indexes/maintenance.js";
 import type { ShardReport } from "../core/messages.js";
 import { indexesOf } from "../core/shard.js";
-import { maintainIndexes, unvalidatedDefs } from "../indexes/index.js";
+import { maintainIndexes } from "../indexes/index.js";
 import { noteStamp, receiveWindowEntry } from "../log/index.js";
 import { notifyLeft } from "../reshape/index.js";
 import { trackTtlAndLocks } from "../upkeep/index.js";
@@ -63,17 +58,14 @@ export function takeChunk(state: WithCopies, copy: CopyRun, chunk: CopyChunk): T
   const received = writesOf(state, copy, entries.value);
   const rows = [...deletionsOf(outdated), ...received];
   // Kept rows may have lost their lock keys, so these are derived as for received rows.
-  const derived = [
-    ...trackTtlAndLocks(state, [...rows, ...kept]),
-    ...indexChunk(state, copy, chunk, received, replacement),
-  ];
+  const derived = [...trackTtlAndLocks(state, [...rows, ...kept]), ...indexChunk(state, received, replacement)];
   if (chunk.done || copy.delta === undefined) replica.baselines = [];
   if (chunk.done) {
     const { cursor: _cursor, stampMs, ...reached } = start;
     Object.assign(replica, reached, { copying: false, place: undefined });
     if (stampMs > 0) replica.stampMs = stampMs;
     noteStamp(state);
-  } else replica.place = copy.unwritten === undefined ? { ...start, cursor: durableCursor(chunk.nextCursor) } : start;
+  } else replica.place = { ...start, cursor: durableCursor(chunk.nextCursor) };
   const writes = [...adopted.writes, ...rows, ...derived, metadataWrite(replica)];
   const notifications = chunk.done
     ? [...adopted.notifications, ...notifyLeft(state), ...releaseMerged(state)]
@@ -150,26 +142,11 @@ function durableCursor(cursor: Bytes): Bytes {
     : joinBytes(cursor.subarray(0, 1), resumableCursor(cursor.subarray(1)));
 }
 
-/** The limit on collected entries, as a multiple of the chunk size. */
-const bufferedChunks = 32;
-const entriesPerCommit = 1024;
-
-/** The index writes for the commit of `chunk`. */
-function indexChunk(
-  state: WithCopies,
-  copy: CopyRun,
-  chunk: CopyChunk,
-  received: readonly StoreWrite[],
-  { kept, outdated }: Replacement,
-): StoreWrite[] {
+/** The index writes for a chunk's commit. */
+function indexChunk(state: WithCopies, received: readonly StoreWrite[], { kept, outdated }: Replacement): StoreWrite[] {
   const indexes = indexesOf(state);
   if (indexes === undefined) return [];
   const { prefix } = state.replica;
-  if (mayDefer(state, copy, chunk)) {
-    copy.unwritten ??= { entries: new KeySorter(), isDue: false };
-    for (const { key } of indexWrites(indexes, prefix, received)) copy.unwritten.entries.add(key);
-    return [];
-  }
   const baselines = indexedBaselines(state.replica);
   const isIndexed = (key: Bytes): boolean => baselines.some(({ range }) => contains(range, positionOfRowKey(key)));
   const readable = outdated.filter(({ value }) => value.length > 0);
@@ -186,34 +163,4 @@ function indexChunk(
 
 function deletionsOf(rows: readonly StoreEntry[]): StoreWrite[] {
   return rows.map(({ key }) => ({ key, value: undefined }));
-}
-
-/** The search for duplicates needs the entries of all earlier rows. */
-function mayDefer(state: WithCopies, { delta }: CopyRun, { nextCursor }: CopyChunk): boolean {
-  const indexes = indexesOf(state);
-  const isValidated = indexes !== undefined && unvalidatedDefs(indexes).length === 0;
-  return delta === undefined && nextCursor[0] === rowsPart && isValidated;
-}
-
-/** Whether collected entries must be written before `chunk` is applied. */
-export function awaitsEntries(state: WithCopies, copy: CopyRun, chunk: CopyChunk): boolean {
-  const { unwritten } = copy;
-  if (unwritten === undefined) return false;
-  const isFull = unwritten.entries.bytes >= bufferedChunks * state.config.copyBounds.chunkBytes;
-  unwritten.isDue ||= isFull || !mayDefer(state, copy, chunk);
-  return unwritten.isDue;
-}
-
-/** The next collected entries, and with the last ones the cursor. */
-export function writeEntries(state: WithCopies, copy: CopyRun, entries: KeySorter): StoreWrite[] {
-  const { replica } = state;
-  const defs = indexesOf(state)?.defs ?? [];
-  const writes = entries
-    .take(entriesPerCommit)
-    .filter((key) => defs.some(({ id }) => id === indexOfKey(key)))
-    .map((key) => ({ key, value: emptyBytes }));
-  if (entries.peek() !== undefined) return writes;
-  copy.unwritten = undefined;
-  replica.place &&= { ...replica.place, cursor: copyBytes(copy.cursor) };
-  return [...writes, metadataWrite(replica)];
 }

@@ -25,7 +25,7 @@ import { metadataWrite } from "../../../src/data/fragment/replica.js";
 import { cancel, wake } from "../core/messages.js";
 import { publishStatus, readPeerAnswer } from "../core/shard.js";
 import { shardTuning } from "../tuning.js";
-import { awaitsEntries, type Commit, takeChunk, writeEntries } from "./apply-chunk.js";
+import { type Commit, takeChunk } from "./apply-chunk.js";
 import {
   askHistory,
   awaitsLocalRows,
@@ -70,7 +70,6 @@ export function startCopy(state: WithCopies, source: NodeId): Effects {
     isSuspect: false,
     history: undefined,
     files: undefined,
-    unwritten: undefined,
   };
   state[$copies].copy = copy;
   if (replica.baselines.length > 0) startHistory(state, copy);
@@ -85,7 +84,6 @@ export function startCopy(state: WithCopies, source: NodeId): Effects {
 function askMore(state: WithCopies, copy: CopyRun): Effects {
   if (copy.files !== undefined) return fetchMore(state, copy, copy.files);
   const effects: Effect[] = [];
-  if (copy.unwritten?.isDue === true) return [wake("copy", awaitsDisk(copy) ? diskCheckMs : 0)];
   for (;;) {
     const chunk = nextToAsk(copy);
     // A full disk never completes the commit that the copy waits for.
@@ -170,9 +168,7 @@ function asked({ tickets }: WithCopies, copy: CopyRun, commit: Commit): Effect {
 
 export function onCopyTimer(state: WithCopies, copy: CopyRun): TransferStep {
   if (awaitsDisk(copy) && isDiskSpaceLow(state)) return giveUp(state);
-  if (awaitsDisk(copy) || copy.unwritten?.isDue !== true) return { kind: "more", effects: askMore(state, copy) };
-  const writes = writeEntries(state, copy, copy.unwritten.entries);
-  return applyArrived(state, copy, [progress(state, copy, { kind: "commit", writes })]);
+  return { kind: "more", effects: askMore(state, copy) };
 }
 
 /** A peer other than the source counts as lacking the page only after several failures, since all rows are then read. */
@@ -264,7 +260,6 @@ function applyArrived(state: WithCopies, copy: CopyRun, effects: Effect[]): Tran
       askAgain(copy, copy.nextTake);
       break;
     }
-    if (awaitsEntries(state, copy, next)) break;
     const isFirst = state.replica.place === undefined;
     const problem = checkChunk(state, copy, next);
     if (problem !== undefined) return failed(state, problem.why, [...effects, ...problem.effects]);

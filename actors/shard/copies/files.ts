@@ -120,7 +120,7 @@ function takeSlice(
   state[$copies].copiedChunks++;
   publishStatus(state);
   if (progress.bytes < progress.totalBytes || fetch.offer === undefined) return undefined;
-  return problemOf(state, fetch.offer) ?? attach(state, copy, fetch, fetch.offer);
+  return problemOf(state, fetch.offer) ?? attach(state, fetch, fetch.offer);
 }
 
 /** The search for duplicates needs the rows one by one. */
@@ -134,12 +134,11 @@ function problemOf(state: WithCopies, { lsn, shape, indexes }: FileOffer): strin
   return own !== undefined && unvalidatedDefs(own).length > 0 ? "a unique index is being validated" : undefined;
 }
 
-function attach(state: WithCopies, copy: CopyRun, fetch: FileFetch, offer: FileOffer): Commit {
+function attach(state: WithCopies, fetch: FileFetch, offer: FileOffer): Commit {
   const { replica } = state;
   if (offer.lsn >= replica.wholeLsn) replica.wholeHash = copyBytes(offer.hash);
   replica.wholeLsn = Math.max(replica.wholeLsn, offer.lsn);
   replica.place &&= { ...replica.place, cursor: emptyBytes };
-  copy.unwritten = undefined;
   fetch.isAttached = true;
   const rows = rowRange(replica.prefix, replica.range);
   const writes = [...adoptLocks(state, offer.locks), ...(offer.mayExpire ? trackExpiry(state, 0) : [])];

@@ -105,8 +105,6 @@ export interface CopyRun extends Assembly {
   history: HistoryFetch | undefined;
   /** No chunk is requested while this is set either. */
   files: FileFetch | undefined;
-  /** Index entries of applied chunks. No chunk is applied while they are due. */
-  unwritten: { readonly entries: KeySorter; isDue: boolean } | undefined;
 }
 
 export interface FileFetch {

@@ -39,14 +39,11 @@ import { Budget } from "../../../src/data/query/budget.js";
 import { sliceFrom, storedAt, walkSlice } from "../core/rows.js";
 import type { BackgroundJob } from "../core/scheduler.js";
 import { indexesOf, publishStatus } from "../core/shard.js";
-import type { IndexRun } from "../services/index.js";
 import { shardTuning } from "../tuning.js";
-import { acquireRun, dropInvalidRun, isCollecting, noteDeletedEntries, ownRun, takeEntries } from "./run.js";
 import { $indexing, type WithIndexes } from "./state.js";
 import { DuplicateSearch, findDuplicates, uniquePlan, unvalidatedDefs } from "./unique.js";
 
 const { rowsPerSlice, sliceEveryMs, slicesAtOnce } = shardTuning.indexBuilds;
-const runPollMs = 100;
 
 /** Index updates to commit together with `writes`. `replaced` gives the old rows, if the caller knows them. */
 export function maintainIndexes(
@@ -68,7 +65,6 @@ export function maintainIndexes(
   if (skipped.length > 0) leaveToBuild(state, skipped);
   for (const { key, value } of writes) if (isRowKey(key)) written.set(byteText(key), value);
   if (entries.length > 0) state.events.indexed(writes);
-  noteDeletedEntries(state, entries);
   findDuplicates(state, indexes, writes, before);
   if (state.replica.indexes !== coverage) entries.push(metadataWrite(state.replica));
   read.clear();
@@ -148,7 +144,6 @@ export const indexingJob: BackgroundJob<WithIndexes> = {
     const { [$indexing]: indexing, wiring } = state;
     // `clear()` allocates even if the map is empty.
     if (indexing.written.size > 0) indexing.written.clear();
-    dropInvalidRun(wiring);
     if (wiring.indexes.sweeps.size > 0) startOrphanSweep(state);
   },
   delayMs(state) {
@@ -178,10 +173,6 @@ function waitForTurn(state: WithIndexes): number | undefined {
   if (indexesOf(state) === undefined || !hasWork(state) || wiring.indexes.nextSliceAtMs > stepAtMs) return undefined;
   const pauseMs = wiring.turns.pacers.builds.pauseMs(state.config.table.name, stepAtMs);
   if (pauseMs > 0) return pauseMs;
-  if (state.replica.indexes.some(isUnfinished) && !acquireRun(state, firstUnindexed(state))) {
-    publishStatus(state);
-    return runPollMs;
-  }
   wiring.indexes.nextSliceAtMs = stepAtMs + sliceEveryMs;
   return 0;
 }
@@ -190,13 +181,8 @@ function runSlice(state: WithIndexes): Effects {
   const { [$indexing]: indexing } = state;
   const indexes = indexesOf(state);
   if (indexes === undefined || !hasWork(state)) return none;
-  const run = ownRun(state);
-  if (run !== undefined) state.wiring.indexes.runSlices++;
-  if (run !== undefined && isCollecting(run)) return collectSlice(state, indexes, run);
   const isBuilding = state.replica.indexes.some(isUnfinished);
-  const changes = isBuilding
-    ? { writes: run === undefined ? buildSlice(state, indexes) : writeSlice(state, run) }
-    : sweepSlice(state, indexes);
+  const changes = isBuilding ? { writes: buildSlice(state, indexes) } : sweepSlice(state, indexes);
   if (!hasWork(state) || indexing.slices === 0) publishStatus(state);
   if (++indexing.slices < slicesAtOnce) return [{ kind: "commit", ...changes }];
   indexing.slices = 0;
@@ -212,7 +198,7 @@ export function onIndexesDurable({ [$indexing]: indexing }: WithIndexes): Effect
 
 /** The next rows to index. */
 function unindexedSlice(state: WithIndexes): StoreSpan {
-  return sliceFrom(state, ownRun(state)?.cursor ?? firstUnindexed(state), rowsPerSlice);
+  return sliceFrom(state, firstUnindexed(state), rowsPerSlice);
 }
 
 /** The lowest cursor of the unfinished indexes. */
@@ -223,8 +209,6 @@ function firstUnindexed({ replica }: WithIndexes): Bytes {
 }
 
 function* buildPlan(state: WithIndexes, indexes: Indexes): ReadPlan {
-  const run = ownRun(state);
-  if (run !== undefined && !isCollecting(run)) return;
   const slice = unindexedSlice(state);
   yield [slice];
   yield* uniquePlan(state, unvalidatedDefs(indexes), () => {
@@ -285,23 +269,6 @@ function buildSlice(state: WithIndexes, indexes: Indexes): StoreWrite[] {
   state[$indexing].rows += count;
   state.wiring.turns.pacers.builds.charge(state.config.table.name, budget.steps, state.stepAtMs);
   return [...rows.slice(0, count).flatMap(({ entries }) => entries), metadataWrite(state.replica)];
-}
-
-function collectSlice(state: WithIndexes, indexes: Indexes, run: IndexRun): Effects {
-  const { rows, next } = readSlice(state, indexes);
-  for (const { entries } of rows) for (const { key } of entries) run.entries.add(key);
-  state[$indexing].rows += rows.length;
-  run.cursor = next;
-  publishStatus(state);
-  return none;
-}
-
-/** Advancing the cursors ends the run. */
-function writeSlice(state: WithIndexes, run: IndexRun): StoreWrite[] {
-  const entries = takeEntries(run);
-  if (run.entries.peek() !== undefined) return entries;
-  advanceCursors(state, run.cursor);
-  return [...entries, metadataWrite(state.replica)];
 }
 
 function advanceCursors({ replica }: WithIndexes, next: Bytes | undefined): void {

@@ -89,7 +89,7 @@ export function indexStatus(state: WithIndexes): readonly IndexStatus[] {
       rows: Math.max(0, Math.min(replica.rows, claimedRows, hasEntries ? replica.rows : indexing.rows)),
       ...(clash !== undefined && { clash }),
       ...((cursor !== undefined || run?.isDone === false) && {
-        progress: indexing.rows + (run?.slices ?? 0) + state.wiring.indexes.runSlices,
+        progress: indexing.rows + (run?.slices ?? 0),
       }),
       ...(run?.problem !== undefined && { problem: run.problem }),
       ...(run?.isRebuild === true && run.isDone && { duplicates: run.duplicates }),

@@ -14,7 +14,6 @@ import { ParkedRows } from "./parking.js";
 import { Reports } from "./reports.js";
 import { ScanScheduler } from "./scan-scheduler.js";
 
-export type { IndexRun } from "./indexes.js";
 export type { Slot, WorkSink } from "./load.js";
 export { type IncidentReport, Reports } from "./reports.js";
 

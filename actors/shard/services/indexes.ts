@@ -1,25 +1,13 @@
 // The indexes of a node's tables, and the limits that the background work of all its shards on them shares.
 
 import { type ActorId, type Effects, none, type StoreClear, type StoreWrite } from "../../../src/base/kernel/effect.js";
-import type { KeySorter } from "../../../src/base/kernel/key-sorter.js";
 import type { FragmentId } from "../../../src/base/names/subjects.js";
 import { clearedRows } from "../../../src/data/fragment/layout.js";
 import type { Store } from "../../../src/data/fragment/store.js";
 import type { Indexes } from "../../../src/data/indexes/entries.js";
 import { orphanWrites } from "../../../src/data/indexes/orphans.js";
 import { Budget } from "../../../src/data/query/budget.js";
-import type { Position } from "../../../src/data/table/table.js";
 import { shardTuning } from "../tuning.js";
-
-/** The entries of a large build that are collected in memory; see `indexes/run.ts`. */
-export interface IndexRun {
-  readonly fragment: FragmentId;
-  /** The next row to collect; undefined after the last. */
-  cursor: Position | undefined;
-  readonly entries: KeySorter;
-  readonly deleted: Set<string>;
-  isValid(): boolean;
-}
 
 const { fragmentsAtOnce, requestTimeoutMs, turnTimeoutMs } = shardTuning.uniqueBackfills;
 
@@ -29,9 +17,6 @@ export class NodeIndexes {
   readonly permits = new BackfillPermits();
   /** Earliest start of the next batch of index work. */
   nextSliceAtMs = 0;
-  run: IndexRun | undefined;
-  /** The steps of all runs so far. They count as progress for the builds that wait. */
-  runSlices = 0;
   private readonly byPrefix = new Map<number, Indexes>();
   private readonly sweepers = new Map<number, FragmentId>();
 
@@ -70,7 +55,6 @@ export class NodeIndexes {
   }
 
   release(fragment: FragmentId): void {
-    if (this.run?.fragment === fragment) this.run = undefined;
     for (const [prefix, sweeper] of this.sweepers) if (sweeper === fragment) this.assignSweep(prefix, 0);
   }
 }

@@ -21,8 +21,9 @@ export interface StoreToRead {
 }
 
 /**
- * - `compare`: the job yields to the host's requests. On LMDB, a value with a bad checksum is returned as one that no
- *   healthy replica can have. The digests then differ and the replica is repaired.
+ * - `compare`: the job yields to the host's requests. A damaged value is returned as one that no healthy replica can
+ *   have, unless it is in RocksDB's shared instance.
+ *   The digests then differ and the replica is repaired.
  * - `copy`: the job does not yield, because the copy's rate is limited. A damaged value fails it, so it is never sent.
  */
 export type ReadPurpose = "compare" | "copy";
@@ -57,7 +58,12 @@ export async function withStoreSnapshot(
       };
       return job(store, () => Atomics.load(stop, 0) !== 0);
     };
-    if (usesRocksDb(dir)) return (await import("../../store/rocksdb/snapshot.js")).withSnapshot(dir, fragment, run);
+    if (usesRocksDb(dir))
+      return (await import("../../store/rocksdb/snapshot.js")).withSnapshot(
+        dir,
+        { fragment, isCompared: purpose === "compare" },
+        run,
+      );
     const spoiled = (stored: Buffer): Buffer => {
       if (purpose === "copy") throw new Error("a stored value is damaged");
       return Buffer.concat([stored, damaged]);

@@ -105,7 +105,7 @@ export class Digests {
     const scan = this.buckets.nextScan();
     let bytesRead = 0;
     reading: for (const part of scan === undefined ? [] : subtract([keyRangeOf(scan.span)], cleared))
-      for (const row of keys.range(part, { isBulk: true })) {
+      for (const row of keys.salvage(part, { isBulk: true })) {
         if (!scan?.visit(row)) break reading;
         bytesRead += row.value.length;
       }

@@ -16,7 +16,11 @@ import { InstanceKeys, storedKeysOf } from "./stored-keys.js";
  * The store must not change until `read` is called. Reads fail once it has dropped one of the replica's instances.
  * `cleared` has the deleted ranges whose keys are still stored.
  */
-export function withSnapshot<T>(dir: string, fragment: number, read: (keys: StoredKeys, cleared: Layer) => T): T {
+export function withSnapshot<T>(
+  dir: string,
+  { fragment, isCompared }: { readonly fragment: number; readonly isCompared: boolean },
+  read: (keys: StoredKeys, cleared: Layer) => T,
+): T {
   const handles = new Map<number, Instance>();
   function freeze(id: number, table: string): Instance {
     const handle = new Instance(instanceFolder(rootIn(dir), id), table);
@@ -37,7 +41,7 @@ export function withSnapshot<T>(dir: string, fragment: number, read: (keys: Stor
     const layer = new Layer();
     layer.clears.push(...cleared);
     const keys = new InstanceKeys(extents, (id) => handles.get(id) ?? failed(new Error("it read another replica")));
-    return read(storedKeysOf(keys, { isBulk: true }, failed), layer);
+    return read(storedKeysOf(keys, { isBulk: true, isCompared }, failed), layer);
   } finally {
     for (const handle of handles.values()) if (handle.db.isOpen()) handle.close();
   }

@@ -1,14 +1,14 @@
 // Reads the instances of a store as one ordered map.
 // The stored value of an index entry begins with the length of its row's position, which tells whose entry it is.
 
-import { type Bytes, byteText, joinBytes, readUnsigned } from "../../../src/base/kernel/bytes.js";
+import { type Bytes, byteText, emptyBytes, joinBytes, readUnsigned } from "../../../src/base/kernel/bytes.js";
 import { indexKeyspace, isRowKey } from "../../../src/data/fragment/layout.js";
 import type { StoreEntry } from "../../../src/data/fragment/store.js";
 import type { PositionRange } from "../../../src/data/table/table.js";
-import { type KeyRange, keyRangeOf } from "../overlay.js";
+import { type KeyRange, keyBytes, keyRangeOf } from "../overlay.js";
 import { type Bounds, type StoredKeys, withWalk } from "../reads.js";
-import { type Extents, ownerOf, rowOfEntry, type Section, sectionsOf, shared } from "./extents.js";
-import type { Instance, ScanOptions } from "./instance.js";
+import { type Extents, ownerOf, ownersOf, rowOfEntry, type Section, sectionsOf, shared } from "./extents.js";
+import { type Instance, isDamage, type ScanOptions } from "./instance.js";
 
 const lengthBytes = 2;
 
@@ -30,6 +30,8 @@ export interface ReadOptions extends Omit<ScanOptions, "keysOnly"> {
   readonly rows?: PositionRange | undefined;
   /** Reads only these. */
   readonly instances?: ReadonlySet<number>;
+  /** Forward reads of rows use `salvage`. */
+  readonly isCompared?: boolean;
 }
 
 export class InstanceKeys {
@@ -52,6 +54,24 @@ export class InstanceKeys {
   *range(range: KeyRange, options: ReadOptions): Generator<StoreEntry> {
     for (const entry of this.stored(range, options))
       yield isEntryKey(entry.key) ? { key: entry.key, value: entry.value.subarray(lengthBytes) } : entry;
+  }
+
+  /**
+   * Like `range`, for rows. If their own instance is damaged, a last row with an empty value replaces the unreadable
+   * ones. A comparison then finds the replica different, and its repair deletes the instance without reading it.
+   */
+  *salvage(range: KeyRange, options: ReadOptions): Generator<StoreEntry> {
+    let last: Bytes | undefined;
+    try {
+      for (const entry of this.range(range, options)) {
+        yield entry;
+        last = entry.key;
+      }
+    } catch (error) {
+      if (!isDamage(error) || ownersOf(this.extents, range).includes(shared)) throw error;
+      const next = last === undefined ? range.from : `${byteText(last)}\0`;
+      if (next < range.to) yield { key: keyBytes(next), value: emptyBytes };
+    }
   }
 
   /** Like `range`, with the values in their stored form. */
@@ -96,7 +116,8 @@ export function storedKeysOf(keys: InstanceKeys, options: ReadOptions, failed: (
   function* range({ start, end, reverse }: Bounds): Generator<StoreEntry> {
     try {
       const bounds = keyRangeOf(reverse ? { from: end, to: start } : { from: start, to: end });
-      yield* keys.range(bounds, { ...options, reverse });
+      if (options.isCompared && !reverse && isRowKey(start)) yield* keys.salvage(bounds, options);
+      else yield* keys.range(bounds, { ...options, reverse });
     } catch (error) {
       failed(error);
     }

@@ -1,12 +1,12 @@
 // The tuning values of a store on RocksDB, and its share of the node's memory.
 
-import { memoryLimitMiB } from "../../platform/memory.js";
-
 const [KiB, MiB] = [1024, 1024 * 1024];
 
 export const tuning = {
   /** An instance is flushed when it has buffered this much, or sooner if all together exceed `writeBufferBytes`. */
   maxFlushBytes: 16 * MiB,
+  /** A restart replays up to `logFactor` times this much. */
+  maxWriteBufferBytes: 512 * MiB,
   /** The memory that a buffered write takes in addition to its key and value. */
   entryOverheadBytes: 40,
   /** The write log may be this many times as large as the write buffers. */
@@ -39,15 +39,15 @@ export interface Sizing {
   readonly sliceBytes: number;
 }
 
-/** `bufferBytes` is the host's buffer size, which reflects its share of a small memory limit. */
-export function sizingFor(bufferBytes: number): Sizing {
-  const share = Math.max(2 * bufferBytes, (memoryLimitMiB() * MiB) / 32);
+/** The write buffers get half of the store's memory, and the block cache the rest. */
+export function sizingFor(storeBytes: number): Sizing {
+  const writeBufferBytes = Math.min(storeBytes / 2, tuning.maxWriteBufferBytes);
   return {
-    blockCacheBytes: Math.round(share),
-    writeBufferBytes: Math.min(share, 512 * MiB),
+    blockCacheBytes: Math.round(storeBytes - writeBufferBytes),
+    writeBufferBytes,
     // Tests with few rows lower this.
     ownInstanceBytes: Number(process.env.FORESHARD_STORE_INSTANCE_BYTES ?? 16 * MiB),
-    maxInstances: Math.min(1024, Math.floor(share / (300 * KiB))),
+    maxInstances: Math.min(1024, Math.floor(storeBytes / (600 * KiB))),
     sliceKeys: 4096,
     sliceBytes: 4 * MiB,
   };

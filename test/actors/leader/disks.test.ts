@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import type { AdminRequest } from "../../../src/api/protocol/admin-codec.js";
 import type { HealthReport } from "../../../src/control/health/report.js";
+import { diskText } from "../../../src/control/health/texts.js";
 import { createCapacityMeter, type NodeCapacity } from "../../../src/prediction/load/capacity.js";
 import { diskCapacityOf, utilizationOf, withDiskCapacity } from "../../../src/prediction/load/capacity-report.js";
 import { cluster } from "./measured-cluster.js";
@@ -16,6 +17,8 @@ interface Second {
   readonly background?: { readonly reads: number; readonly readBytes: number; readonly writtenBytes: number };
   /** The event loop is always busy, in turns of 100 ms. */
   readonly isCpuBound?: boolean;
+  /** The share of the time in which commits wait for compactions. */
+  readonly writeStall?: number;
   /** Replaces the modelled time of a read. */
   readonly measuredMs?: number;
 }
@@ -23,7 +26,7 @@ interface Second {
 /** Returns a function that runs a node for five seconds. */
 function modelledNode(diskReadsPerSecond?: number): (second: Second) => NodeCapacity {
   const reads = { cachedReads: 0, diskReads: 0, readWaitMs: 0, readBusyMs: 0, backgroundReads: 0 };
-  const disk = { ...reads, stalledMs: 0, readBytes: 0, writtenBytes: 0 };
+  const disk = { ...reads, stalledMs: 0, writeStallMs: 0, readBytes: 0, writtenBytes: 0 };
   let [own, turns] = [0, 0];
   const take = () => ({
     cpu: { own, thread: own, waiting: 0, machine: { cores: 16, used: own }, quota: undefined },
@@ -34,12 +37,13 @@ function modelledNode(diskReadsPerSecond?: number): (second: Second) => NodeCapa
     diskReadsPerSecond,
     resources: { machine: "one", take },
   });
-  return ({ gets, limit, background, isCpuBound, measuredMs }) => {
+  return ({ gets, limit, background, isCpuBound, measuredMs, writeStall = 0 }) => {
     const served = Math.min(gets, limit);
     const readMs = measuredMs ?? (gets > limit || background || isCpuBound ? 200 : 1);
     [own, turns] = isCpuBound ? [1, 10] : [0.1, 500];
     for (let second = 0; second < 5; second++) {
       disk.diskReads += served;
+      disk.writeStallMs += 1000 * writeStall;
       disk.readWaitMs += served * readMs;
       disk.readBusyMs += Math.min(1000, served * readMs);
       disk.backgroundReads += background?.reads ?? 0;
@@ -105,6 +109,15 @@ describe("capacity with a limited disk", () => {
     const background = { reads: 2500, readBytes: 10e6, writtenBytes: 0 };
     const causes = [6000, 1000].map((gets) => run({ gets, limit: 500, background }).pressure?.disk?.exhaustedBy);
     assert.deepEqual(causes, ["reads", "background"]);
+  });
+
+  it("counts writes that mostly wait for compactions as the disk's limit, and says so", () => {
+    const disks = [0.2, 0.8].map((writeStall) => modelledNode()({ gets: 10, limit: 3000, writeStall }).pressure?.disk);
+    assert.deepEqual(
+      disks.map((disk) => disk?.exhaustedBy),
+      [undefined, "writes"],
+    );
+    assert.match(diskText(disks[1] ?? assert.fail()), /writes wait for compactions 80 % of the time$/);
   });
 
   it("expects a new node to be limited like the others", () => {

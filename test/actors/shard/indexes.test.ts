@@ -127,7 +127,7 @@ describe("shard: indexes", () => {
     assert.deepEqual(n4.indexFaults(), []);
   });
 
-  it("of a large replica are written in key order, despite writes and a restart during the build", () => {
+  it("of a large replica are built despite writes and a restart during the build", () => {
     const { n1 } = servingAlone();
     for (let from = 0; from < 4200; from += 600)
       n1.exec(...Array.from({ length: 600 }, (_, n) => put(`k${from + n}`, n % 100)));
@@ -138,11 +138,11 @@ describe("shard: indexes", () => {
     n1.assign(2, "n1", []);
     n1.lease(1e9);
     n1.pass(20);
-    assert.deepEqual([n1.services.indexes.run?.entries.count, n1.entries], [1024, 0]);
+    assert.ok(n1.entries > 0 && n1.entries < 4200);
     n1.exec(put("k1", -1), put("k10", 10, "unchanged"), put("k100", -1), put("k999", -1));
     n1.exec(put("k100", 0, "restored"));
     n1.pass(200);
-    assert.deepEqual([n1.indexFaults(), n1.entries, n1.services.indexes.run], [[], 4200, undefined]);
+    assert.deepEqual([n1.indexFaults(), n1.entries], [[], 4200]);
   });
 
   it("are built during a copy", () => {

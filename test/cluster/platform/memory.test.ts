@@ -47,13 +47,20 @@ describe("memory sizing", () => {
       heap: undefined,
       routerHeap,
       bufferBytes: limits.nodeBytes,
+      storeBytes: 256 * MiB,
       natsMiB: 1228,
     });
   });
 
   it("divides a small limit among the processes", () => {
     const heap = { oldMiB: 512, youngMiB: 24 };
-    assert.deepEqual(planMemory(1024, counts), { heap, routerHeap: heap, bufferBytes: 16 * MiB, natsMiB: 153 });
+    assert.deepEqual(planMemory(1024, counts), {
+      heap,
+      routerHeap: heap,
+      bufferBytes: 16 * MiB,
+      storeBytes: 64 * MiB,
+      natsMiB: 153,
+    });
     assert.equal(planMemory(1024, { nodes: 1, routers: 1, natsServers: 0 }).bufferBytes, 25 * MiB);
   });
 
@@ -64,7 +71,13 @@ describe("memory sizing", () => {
 
   it("never goes below working sizes", () => {
     const heap = { oldMiB: 256, youngMiB: 12 };
-    assert.deepEqual(planMemory(1, counts), { heap, routerHeap: heap, bufferBytes: 16 * MiB, natsMiB: 128 });
+    assert.deepEqual(planMemory(1, counts), {
+      heap,
+      routerHeap: heap,
+      bufferBytes: 16 * MiB,
+      storeBytes: 64 * MiB,
+      natsMiB: 128,
+    });
   });
 
   for (const open of [openThread, openProcess])

@@ -1,4 +1,4 @@
-// How the RocksDB binding behaves under faults; docs/internals/rocksdb.md depends on each result. Run this before
+// How the RocksDB binding behaves under faults; docs/internals/storage.md depends on each result. Run this before
 // changing the binding's version. Mounting the small disk requires root.
 
 import assert from "node:assert/strict";

@@ -17,7 +17,8 @@ export function largestFileIn(folder: string, ending: string): string {
 export function flip(file: string, at: number): void {
   const bytes = readFileSync(file);
   bytes[at] = (bytes[at] as number) ^ 4;
-  writeFileSync(file, bytes);
+  // A store may be reading the file, so it is not truncated.
+  writeFileSync(file, bytes, { flag: "r+" });
 }
 
 export function instancesIn(dir: string): string[] {

@@ -15,7 +15,7 @@ const keyOf = (n: number): Buffer => Buffer.from(`row ${String(n).padStart(4, "0
 
 RocksDatabase.config({ blockCacheSize: 2 ** 20, occValidation: "serial", commitThreads: 1 });
 
-/** Opens an instance with the options of docs/internals/rocksdb.md. */
+/** Opens an instance with the options of docs/internals/storage.md. */
 export function openInstance(dir: string, options: RocksDatabaseOptions = {}): RocksDatabase {
   return RocksDatabase.open(dir, {
     encoding: "binary",

@@ -186,7 +186,7 @@ describe("a store on RocksDB", function () {
   it("shows a job the rows of its snapshot, whatever is committed afterwards", async () => {
     const store = await withReplica();
     const { from, to } = rowRange(prefix, rangeOf(0, positions));
-    const lengths = withSnapshot(dir, 1, (keys) => {
+    const lengths = withSnapshot(dir, { fragment: 1, isCompared: false }, (keys) => {
       const other = new Instance(join(dir, "rocksdb", "instances", "1"), byteText(from).slice(1, 5));
       other.write([rowKey(prefix, positionOf(7))], [null]);
       other.close();
