@@ -31,7 +31,7 @@ describe("the manual on upgrades", () => {
       skippedVersions: "versions that jump ahead",
       restoredUpdates: "progress of range updates",
       splittableIndexes: "`splittable`",
-      convertedStores: "store on RocksDB",
+      convertedStores: "to RocksDB",
     };
     const features = Object.entries(featureVersions).flatMap(([name, version]) => (version === 5 ? name : []));
     assert.deepEqual(Object.keys(words).sort(), features.sort());

@@ -54,11 +54,14 @@ function isUnfinished({ input, plan, policy }: Round): boolean {
   return input.nodes.some((node) => node.defersRelief) || plan.actions.some(isDue);
 }
 
-/** A node that has just joined or returned gets its share without waiting for the planner. */
-function hasArrived({ moves, sessions, leadership }: LeaderState, node: NodeId, nowMs: number): boolean {
+/** A node that has just joined or returned gets its share without waiting for the planner, however long that takes. */
+function hasArrived({ moves, sessions, leadership, tail }: LeaderState, node: NodeId, nowMs: number): boolean {
   const sinceMs = sessions.get(node)?.sinceMs ?? -Infinity;
   const hasJoined = leadership.kind === "leading" && sinceMs > leadership.sinceMs + settledMs;
-  return moves.returnedMs.has(node) || (hasJoined && nowMs - sinceMs < moveTuning.settlingMs);
+  if (moves.returnedMs.has(node) || (hasJoined && nowMs - sinceMs < moveTuning.settlingMs)) return true;
+  const isFilling =
+    moves.filledMs.has(node) || [...tail.view.moves.values()].some(({ cause, to }) => cause === "join" && to === node);
+  return hasJoined && isFilling;
 }
 
 /** Call for a step that starts, so that the following ones are judged with it. */

@@ -7,9 +7,9 @@ import { publishStatus } from "../core/shard.js";
 import { shardTuning } from "../tuning.js";
 import { $copies, type WithCopies } from "./state.js";
 
-/** Rows take more CPU than files, and a greater share of it under a small quota. */
-function rowCostOf({ wiring }: WithCopies): number {
-  return shardTuning.copies.rowCost / Math.min(1, wiring.load.cpuLimit ?? 1);
+/** Rows take more CPU than files, and on the event loop. They count for more if that is limited, or delays requests. */
+function rowCostOf({ wiring: { load } }: WithCopies): number {
+  return shardTuning.copies.rowCost / Math.min(1, load.cpuLimit ?? 1) / (load.pacer?.pace ?? 1);
 }
 
 /** The rate at which the node's budget allows rows to be copied. */

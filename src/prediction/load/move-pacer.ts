@@ -1,5 +1,5 @@
 // Paces a node's part in moves by its request latency, with additive increase and multiplicative decrease.
-// - The pace limits the number of moves, and its square is the share of the node's background budget.
+// - The pace limits the number of moves, and is the share of the node's background budget.
 // - The baseline is the p99 without moves. Moves may raise it by less than a factor of two.
 // - Latency that persists at the minimum pace is not caused by the moves, and becomes part of the baseline. The moves
 //   that relieve an overloaded node are therefore slowed only briefly.
@@ -39,7 +39,7 @@ export class MovePacer {
   /** Call for each chunk that the node sends or receives. */
   onChunk(): void {
     this.hasCopied = true;
-    this.budget?.setShare(this.pace ** 2);
+    this.budget?.setShare(this.pace);
   }
 
   /** Call a few times per second. */
@@ -53,7 +53,7 @@ export class MovePacer {
       this.baseline.merge(window, baselineDecay);
     if (!isMoving) this.pace = window.total > 0 ? startPace : 1;
     else this.pace = isSlow ? Math.max(minPace, this.pace * decrease) : Math.min(1, this.pace + increase);
-    this.budget?.setShare(isMoving ? this.pace ** 2 : 1);
+    this.budget?.setShare(isMoving ? this.pace : 1);
     window.clear();
   }
 

@@ -168,13 +168,13 @@ describe("shard: copying over existing rows", () => {
     assertSame(n3, n1);
   });
 
-  it("derives the index entries that an interrupted first copy had not written", () => {
+  it("keeps the index entries of an interrupted first copy", () => {
     const { log, n1 } = outdated(changeFew);
     const n3 = new Node("n3", log, { ...defaultCopyBounds, chunkBytes: 4096 });
     n3.index(byN);
     n3.assign(1, "n1", ["n1"]);
     copy(n3, n1, { limit: 4 });
-    assert.deepEqual([n3.stores("k1"), n3.entries], [true, 0]);
+    assert.deepEqual([n3.stores("k1"), n3.entries > 0], [true, true]);
     n3.restart();
     n3.assign(1, "n1", ["n1"]);
     copy(n3, n1);

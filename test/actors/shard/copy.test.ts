@@ -252,7 +252,8 @@ describe("shard: copying", () => {
     const [first] = n2.asks;
     assert.ok(first !== undefined && (first.body as { cursor: Uint8Array }).cursor.length > 1, "not from the start");
     assert.equal(n2.asks[0]?.subject, "foreshard.node.n3.peer", "prefers a follower to the primary");
-    assert.equal(finish(n2, n3), 2, "the first of three chunks is stored");
+    finish(n2, n3);
+    assert.equal(n3.services.load.rowsRead, rows - 1024, "the first chunk is stored");
     assert.deepEqual([n2.state, n2.lsn], ["following", n1.lsn]);
     assertSame(n2, n1);
     assert.ok(log.records.length > 0);
@@ -396,12 +397,12 @@ describe("shard: copying", () => {
     const { n1, n2 } = trimmed();
     begin(n2, n1);
     n2.pass(14);
-    assert.equal(n2.asks.length, 2, "the other two of three chunks are in flight concurrently");
+    assert.equal(n2.asks.length, 4, "several chunks are in flight concurrently");
     const late = n2.asks.shift();
     n1.restart();
     n1.assign(1, "n1", []);
     n1.lease(1e9);
-    assert.equal(n2.letAnswer(n1), 1);
+    assert.equal(n2.letAnswer(n1), 3);
     if (late !== undefined) n2.asks.push(late);
     finish(n2, n1);
     assert.equal(n2.state, "following");

@@ -196,7 +196,7 @@ describe("host", () => {
           { kind: "compute", job: "nonsense", input: {}, ticket: 3 },
           { kind: "ask", subject: "foreshard.query.t.get", body: { hello: 1 }, timeoutMs: 1000, ticket: 4 },
           { kind: "ask", subject: "foreshard.node.gone.exec", body: {}, timeoutMs: 1000, ticket: 5 },
-          { kind: "commit", writes: [{ key: Uint8Array.of(2, 1), value: Uint8Array.of(9) }], ticket: 6 },
+          { kind: "commit", writes: [{ key: Uint8Array.of(0x20, 1), value: Uint8Array.of(9) }], ticket: 6 },
           { kind: "readStream", stream: log.stream, ticket: 7 },
           { kind: "follow", stream: log.stream, fromSeq: 1 },
         ];

@@ -53,6 +53,6 @@ describe("the pace of moves", () => {
     run(pacer, 1, false, () => 50);
     pacer.onChunk();
     run(pacer, 2, false, () => 500);
-    assert.deepEqual(shares, [1, 1 / 16, 1 / 64, 1]);
+    assert.deepEqual(shares, [1, 1 / 4, 1 / 8, 1]);
   });
 });
