@@ -32,8 +32,7 @@ describe("compaction in a cluster", () => {
     }
     const fileBytes = (): Promise<number> =>
       allocatedBytes(join(dataDir, "nodes", "n1", "store", "rocksdb", "instances"));
-    await cluster.kill("n1");
-    assert.ok(await until(async () => (await fileBytes()) > 60e6, hangMs));
+    assert.ok(await until(async () => (await fileBytes()) > 50e6, hangMs));
     await db.admin.dropTable("dropped");
     await cluster.kill("n1");
 
@@ -41,7 +40,7 @@ describe("compaction in a cluster", () => {
     let written = 0;
     const isCompacted = async (): Promise<boolean> => {
       await kept.put(`small${written}`, { n: written++ }, { deadlineMs: hangMs });
-      return (await fileBytes()) < 50e6;
+      return (await fileBytes()) < 40e6;
     };
     assert.ok(await until(isCompacted, 2 * hangMs, 20));
     for (let n = 0; n < 300; n++) assert.deepEqual((await kept.get(`r${n}`))?.doc, doc);

@@ -69,6 +69,7 @@ function movesBetweenStores(this: Mocha.Suite, areConverted: boolean): void {
   async function convertUnderWrites(): Promise<void> {
     const storeOf = (node: string) => readdirSync(join(guarded.cluster.dataDir, "nodes", node, "store")).sort();
     assert.deepEqual(nodes.map(storeOf), Array(nodes.length).fill(["data.mdb", "lock.mdb"]));
+    assert.match(guarded.notices.splice(0).join(), /^the cluster version is still 4/);
     await guarded.client.admin.releaseVersion();
     await writeUntil(async () =>
       nodes.every((node) => logOf(node).some((line) => line.includes("conversionFinished"))),

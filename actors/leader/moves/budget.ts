@@ -1,6 +1,6 @@
 // Counts running moves against the limits of their nodes and the cluster. A full copy counts as one. A light move, of
 // a tiny fragment or onto parked rows, mostly waits for ledger records, and counts for less the more fragments there are.
-// A move that has its rows counts for little, so that the next copy runs while it is verified and handed over.
+// A move that has its rows counts half, so that the next copy runs while it is verified and handed over.
 // Invariant: a node without moves can start one, so a resize ends however slow the nodes are.
 
 import type { NodeId } from "../../../src/base/names/subjects.js";
@@ -15,7 +15,7 @@ import { concurrentMovesOf } from "./pace.js";
 /** Light moves involve at most this fraction of an average node's replicas at once. */
 const lightShare = 1 / 12;
 const maxLightPerCopy = 8;
-const copiedCost = 1 / 4;
+const copiedCost = 1 / 2;
 /** A light move that copies for longer had many changes to send, and counts as a full copy. */
 const maxLightCopyMs = 3000;
 

@@ -55,7 +55,7 @@ function isUnfinished({ input, plan, policy }: Round): boolean {
 }
 
 /** A node that has just joined or returned gets its share without waiting for the planner, however long that takes. */
-function hasArrived({ moves, sessions, leadership, tail }: LeaderState, node: NodeId, nowMs: number): boolean {
+export function hasArrived({ moves, sessions, leadership, tail }: LeaderState, node: NodeId, nowMs: number): boolean {
   const sinceMs = sessions.get(node)?.sinceMs ?? -Infinity;
   const hasJoined = leadership.kind === "leading" && sinceMs > leadership.sinceMs + settledMs;
   if (moves.returnedMs.has(node) || (hasJoined && nowMs - sinceMs < moveTuning.settlingMs)) return true;

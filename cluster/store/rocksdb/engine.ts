@@ -133,6 +133,11 @@ export class RocksDbEngine implements Engine {
   }
 
   private get isUpkeepDue(): boolean {
+    // The figures change when a compaction ends.
+    return this.hasWork || this.status?.stats.compaction.isRunning === true;
+  }
+
+  private get hasWork(): boolean {
     return this.status?.hasWork === true || this.digestRequests.length > 0;
   }
 
@@ -165,7 +170,8 @@ export class RocksDbEngine implements Engine {
           const bytes = await this.call(() => this.writer.call("step", this.takeRequests()));
           pauseMs = Math.max(performance.now() - startMs, this.context.io.budget.reserve(bytes));
         });
-        if (this.status?.isBehind) pauseMs = 0;
+        if (!this.hasWork) pauseMs = tuning.compactionPollMs;
+        else if (this.status?.isBehind) pauseMs = 0;
       } catch (error) {
         if (!isOutOfSpace(error, this.context.dir)) return this.report(error);
         pauseMs = tuning.maxPauseMs;

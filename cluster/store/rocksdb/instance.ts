@@ -18,6 +18,12 @@ export interface ScanOptions {
   readonly keysOnly?: boolean | undefined;
 }
 
+/** The deletions since the last compaction that the store has asked for, and what they have left in the files. */
+export interface Litter {
+  keys: number;
+  bytes: number;
+}
+
 /** The store's files contradict themselves. */
 export class Damage extends Error {}
 
@@ -112,12 +118,14 @@ function keyEncoderOf(table: Bytes): NonNullable<RocksDatabaseOptions["keyEncode
 export class Instance {
   readonly db: RocksDatabase;
   private readonly appliedKey: Bytes;
+  private readonly litterKey: Bytes;
   private snapshot: Transaction | undefined;
 
   /** `table` is empty for the shared instance. Blocks while it opens an instance that no other thread has open. */
   constructor(folder: string, table: string, more: RocksDatabaseOptions = {}) {
     this.db = RocksDatabase.open(folder, { ...options, keyEncoder: keyEncoderOf(keyBytes(table)), ...more });
     this.appliedKey = keyBytes(`\u0001${table}applied`);
+    this.litterKey = keyBytes(`\u0001${table}litter`);
   }
 
   /** The number of the last record of the write log that the instance contains. */
@@ -127,6 +135,14 @@ export class Instance {
 
   markApplied(record: number): void {
     this.write([this.appliedKey], [Buffer.from(String(record))]);
+  }
+
+  get litter(): Litter {
+    return JSON.parse(Buffer.from(this.get(this.litterKey) ?? []).toString() || '{"keys":0,"bytes":0}');
+  }
+
+  markLitter(litter: Litter): void {
+    this.write([this.litterKey], [Buffer.from(JSON.stringify(litter))]);
   }
 
   /** Later reads of this handle see the present state. */
@@ -207,6 +223,11 @@ export class Instance {
   get fileBytes(): number {
     const sizes = ["rocksdb.live-sst-files-size", "rocksdb.live-blob-file-size"];
     return sizes.reduce((sum, name) => sum + (this.db.getDBIntProperty(name) ?? 0), 0);
+  }
+
+  /** Large values that were replaced or deleted. RocksDB itself rewrites only the oldest quarter of their files. */
+  get blobGarbageBytes(): number {
+    return this.db.getDBIntProperty("rocksdb.live-blob-file-garbage-size") ?? 0;
   }
 
   get pendingCompactionBytes(): number {

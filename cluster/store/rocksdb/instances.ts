@@ -5,13 +5,14 @@
 
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Bytes } from "../../../src/base/kernel/bytes.js";
 import { invariant } from "../../../src/base/kernel/invariant.js";
 import { renameDurably, syncFolder } from "../../platform/durable-file.js";
 import { keyBytes } from "../overlay.js";
 import { type Batch, type Change, type LoggedChange, packChanges, unpackChanges } from "./batch.js";
 import { shared } from "./extents.js";
-import { Damage, Instance, instanceFolder, releaseUnclosed } from "./instance.js";
+import { Damage, Instance, instanceFolder, type Litter, releaseUnclosed } from "./instance.js";
 import { type Sizing, tuning } from "./tuning.js";
 import { WriteLog } from "./write-log.js";
 
@@ -22,8 +23,7 @@ interface Open {
   buffered: { bytes: number; readonly since: number } | undefined;
   /** The first record of the flushes that are running. */
   readonly flushing: number[];
-  /** The deletions since the last compaction that the store has asked for, and what they have left in the files. */
-  litter: { keys: number; bytes: number };
+  readonly litter: Litter;
 }
 
 export type Closing = "keep" | "destroy";
@@ -115,7 +115,7 @@ export class Instances {
       applied: instance.applied,
       buffered: undefined,
       flushing: [],
-      litter: { keys: 0, bytes: 0 },
+      litter: instance.litter,
     });
     return instance;
   }
@@ -213,6 +213,7 @@ export class Instances {
   /** Applying a change again, wholly or in part, gives the same result. */
   private apply(open: Open, { erased, keys, values, deletedBytes = 0 }: Change, record: number | undefined): void {
     open.buffered ??= { bytes: 0, since: record ?? this.log.last };
+    const { keys: litterKeys } = open.litter;
     open.litter.bytes += deletedBytes;
     const { instance, buffered } = open;
     const write = (some: readonly Bytes[], theirs: readonly (Bytes | null)[]): void => {
@@ -233,6 +234,7 @@ export class Instances {
       }
     write(found, []);
     write(keys, values);
+    if (open.litter.keys > litterKeys) instance.markLitter(open.litter);
     if (record === undefined) return;
     instance.markApplied(record);
     open.applied = record;
@@ -262,19 +264,20 @@ export class Instances {
         .finally(() => (this.flush = undefined))
         .then(() => this.relieve())
         .catch(() => undefined);
-    const littered = [...this.open.values()].find((open) => this.isLittered(open));
-    if (littered !== undefined) this.compaction ??= this.compact(littered).finally(() => (this.compaction = undefined));
+    const littered = this.compaction ? undefined : [...this.open.values()].find((open) => this.isLittered(open));
+    if (littered !== undefined) this.compaction = this.compact(littered).finally(() => (this.compaction = undefined));
   }
 
-  private async compact(open: Open): Promise<void> {
-    const { instance } = open;
+  private async compact({ instance, litter }: Open): Promise<void> {
     const before = instance.fileBytes;
-    open.litter = { keys: 0, bytes: 0 };
+    Object.assign(litter, { keys: 0, bytes: 0 });
     try {
-      await instance.db.compact();
+      await instance.db.compact({ bottommost: true });
+      instance.markLitter(litter);
       this.countCompaction(before - instance.fileBytes);
     } catch {
       this.counts.failed++;
+      await sleep(tuning.compactionRetryMs, undefined, { ref: false });
     }
   }
 
@@ -294,7 +297,8 @@ export class Instances {
   /** A compaction rewrites the whole instance, so it waits until a large part of that is deleted. */
   private isLittered({ instance, litter: { keys, bytes } }: Open): boolean {
     if (keys >= tuning.litter.keys && keys > instance.estimatedKeys / 2) return true;
-    return bytes >= tuning.litter.bytes && bytes > instance.fileBytes / 2;
+    const unusedBytes = Math.max(bytes, instance.blobGarbageBytes);
+    return unusedBytes >= tuning.litter.bytes && unusedBytes > instance.fileBytes / 3;
   }
 
   private async flushOne(open: Open): Promise<void> {

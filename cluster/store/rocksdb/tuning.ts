@@ -16,6 +16,8 @@ export const tuning = {
   oldValueLoads: 8,
   /** Fewer deletions do not make the store compact an instance. Scans pass their tombstones, and their values take space. */
   litter: { keys: 50_000, bytes: 4 * MiB },
+  compactionPollMs: 200,
+  compactionRetryMs: 60_000,
   /** With more bytes to compact, the compactions are behind. */
   maxPendingBytes: 1024 * MiB,
   /** While keys are in the wrong instance, a large flush also moves this many for each that it writes. */

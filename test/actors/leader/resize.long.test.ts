@@ -2,7 +2,9 @@
 
 import assert from "node:assert/strict";
 import { concurrentMovesAt, concurrentMovesOf } from "../../../actors/leader/moves/pace.js";
+import { hasArrived } from "../../../actors/leader/planner/judge.js";
 import { whenWarm } from "../../../actors/leader/scaling/decision.js";
+import type { LeaderState } from "../../../actors/leader/state.js";
 import { hasCopiedSince } from "../../../actors/node/copying.js";
 import { cluster } from "./measured-cluster.js";
 import type { Sim } from "./world.js";
@@ -27,11 +29,15 @@ describe("the pace of a resize", () => {
     assert.deepEqual([movesAt(0, 0.01), movesAt(120, 0.15)], [3, 4]);
   });
 
-  function movesToNewNode(work: number, latencyMs: number): number {
+  function movesToNewNode(work: number, latencyMs: number, isCopying = true): number {
     const { sim, run } = cluster(3, { mode: "static" });
-    sim.startNode("n4");
+    const { odd } = sim.startNode("n4");
     withholdDigests(sim);
-    run(6, { work, pressureOf: () => ({ latencyMs }) });
+    for (let step = 0; step < 6; step++) {
+      run(0, { work, pressureOf: () => ({ latencyMs }) });
+      if (isCopying) for (const [id, status] of odd) odd.set(id, { ...status, state: "copying" });
+      sim.pass(1000);
+    }
     return [...sim.view().moves.values()].filter(({ to }) => to === "n4").length;
   }
 
@@ -39,6 +45,27 @@ describe("the pace of a resize", () => {
     assert.deepEqual(
       [10, 250, 600, 5000].map((latencyMs) => movesToNewNode(40, latencyMs)),
       [4, 2, 1, 1],
+    );
+  });
+
+  it("lets further copies start while earlier ones are verified", () => {
+    assert.equal(movesToNewNode(40, 250, false), 4);
+  });
+
+  it("does not depend on the planner's cool-down for as long as a new node is being filled", () => {
+    const hasAfter = (ms: number, filled: readonly string[], moves: readonly object[]): boolean => {
+      const state = {
+        moves: { returnedMs: new Map(), filledMs: new Map(filled.map((node) => [node, 0])) },
+        sessions: new Map([["n4", { sinceMs: 60_000 }]]),
+        leadership: { kind: "leading", sinceMs: 0 },
+        tail: { view: { moves: new Map(moves.entries()) } },
+      };
+      return hasArrived(state as unknown as LeaderState, "n4", 60_000 + ms);
+    };
+    const joins = [{ cause: "join", to: "n4" }];
+    assert.deepEqual(
+      [hasAfter(1000, [], []), hasAfter(1e6, [], []), hasAfter(1e6, ["n4"], []), hasAfter(1e6, [], joins)],
+      [true, false, true, true],
     );
   });
 

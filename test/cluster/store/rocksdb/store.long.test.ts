@@ -141,6 +141,24 @@ describe("a store on RocksDB", function () {
     await reopened.close(true);
   });
 
+  it("returns the space of large values that are deleted or replaced, also after a restart", async () => {
+    const sizing = { writeBufferBytes: 2 ** 22 };
+    const [count, hexBytes] = [300, 50_000];
+    const first = await open(dir, sizing);
+    for (let at = 0; at < count; at += 30) await durably(first, { writes: rowsOf(at, at + 30, hexBytes) });
+    const usedBytes = count * 2 * hexBytes;
+    await durably(first, { clears: [rowRange(prefix, rangeOf(0, 80))] });
+    await first.close(true);
+    const store = await open(dir, sizing);
+    await durably(store, { clears: [rowRange(prefix, rangeOf(80, 150))] });
+    await eventually(() => store.figures().usedBytes < 0.6 * usedBytes);
+    const random = seededRandom(1);
+    const replace = (at: number) => durably(store, { writes: rowsOf(at, at + 10, hexBytes) });
+    for (let round = 0; round < 100; round++) await replace(150 + random.below(140));
+    await eventually(() => replace(150).then(() => store.figures().usedBytes < usedBytes));
+    await store.close(true);
+  });
+
   it("opens no more instances than its limit, and serves the other replicas from the shared one", async () => {
     const store = await open(dir, { ownInstanceBytes: 1000, maxInstances: 3 });
     const replicas = [0, 100, 200, 300].map((first) =>
@@ -169,7 +187,9 @@ describe("a store on RocksDB", function () {
     store.store.digests?.align(rows);
     await durably(store, { clears: [rows] }, { name: "got", rows });
     assert.equal(checkDigests(store.store), 1);
-    const stored = [...store.store.range(Uint8Array.of(7), Uint8Array.of(0x11), false)];
+    const stored = [7, 0x10].flatMap((space) => [
+      ...store.store.range(Uint8Array.of(space), Uint8Array.of(space + 1), false),
+    ]);
     const texts = (writes: readonly StoreWrite[]) =>
       writes.map(({ key, value = emptyBytes }) => byteText(key) + byteText(value));
     assert.deepEqual(texts(stored), texts(rowsOf(0, positions, 200, otherPrefix)).sort());
