@@ -1,6 +1,5 @@
 // Counts running moves against the limits of their nodes and the cluster. A full copy counts as one. A light move, of
 // a tiny fragment or onto parked rows, mostly waits for ledger records, and counts for less the more fragments there are.
-// A move that has its rows counts half, so that the next copy runs while it is verified and handed over.
 // Invariant: a node without moves can start one, so a resize ends however slow the nodes are.
 
 import type { NodeId } from "../../../src/base/names/subjects.js";
@@ -15,7 +14,6 @@ import { concurrentMovesOf } from "./pace.js";
 /** Light moves involve at most this fraction of an average node's replicas at once. */
 const lightShare = 1 / 12;
 const maxLightPerCopy = 8;
-const copiedCost = 1 / 2;
 /** A light move that copies for longer had many changes to send, and counts as a full copy. */
 const maxLightCopyMs = 3000;
 
@@ -47,11 +45,7 @@ export class MoveBudget {
     this.copyShare = policyOf(view).prices.copyShare;
     const isLight = ({ id, phase, startedMs }: MoveView): boolean =>
       state.moves.light.has(id) && (phase !== "copying" || wallMs - startedMs < maxLightCopyMs);
-    for (const move of view.moves.values()) {
-      const cost = isLight(move) ? this.lightCost : 1;
-      const isCopied = move.strategy === "log-shipping" && move.phase !== "copying";
-      this.charge(move.from, move.to, isCopied ? Math.min(cost, copiedCost) : cost);
-    }
+    for (const move of view.moves.values()) this.spend(move.from, move.to, isLight(move));
   }
 
   readonly isBusy = (node: NodeId): boolean => {
@@ -61,10 +55,7 @@ export class MoveBudget {
   };
 
   spend(from: NodeId, to: NodeId, isLight: boolean): void {
-    this.charge(from, to, isLight ? this.lightCost : 1);
-  }
-
-  private charge(from: NodeId, to: NodeId, cost: number): void {
+    const cost = isLight ? this.lightCost : 1;
     this.left -= cost;
     for (const node of [from, to]) this.used.set(node, (this.used.get(node) ?? 0) + cost);
   }

@@ -29,15 +29,11 @@ describe("the pace of a resize", () => {
     assert.deepEqual([movesAt(0, 0.01), movesAt(120, 0.15)], [3, 4]);
   });
 
-  function movesToNewNode(work: number, latencyMs: number, isCopying = true): number {
+  function movesToNewNode(work: number, latencyMs: number): number {
     const { sim, run } = cluster(3, { mode: "static" });
-    const { odd } = sim.startNode("n4");
+    sim.startNode("n4");
     withholdDigests(sim);
-    for (let step = 0; step < 6; step++) {
-      run(0, { work, pressureOf: () => ({ latencyMs }) });
-      if (isCopying) for (const [id, status] of odd) odd.set(id, { ...status, state: "copying" });
-      sim.pass(1000);
-    }
+    run(6, { work, pressureOf: () => ({ latencyMs }) });
     return [...sim.view().moves.values()].filter(({ to }) => to === "n4").length;
   }
 
@@ -46,10 +42,6 @@ describe("the pace of a resize", () => {
       [10, 250, 600, 5000].map((latencyMs) => movesToNewNode(40, latencyMs)),
       [4, 2, 1, 1],
     );
-  });
-
-  it("lets further copies start while earlier ones are verified", () => {
-    assert.equal(movesToNewNode(40, 250, false), 4);
   });
 
   it("does not depend on the planner's cool-down for as long as a new node is being filled", () => {
