@@ -16,7 +16,10 @@ const entries = [
 /** Programs that are loaded with a code cache (`cluster/platform/compiled-code.ts`). */
 const programs = [
   "cluster/host/host.js",
+  "cluster/runtime/files/transfer-thread.js",
   "cluster/runtime/workers/compute.js",
+  "cluster/store/rocksdb/loader-thread.js",
+  "cluster/store/rocksdb/writer-thread.js",
   "scripts/cli/main.js",
   "scripts/cli/start-cluster.js",
 ];

@@ -11,6 +11,12 @@ const markName = "damaged";
 /** The disk has failed a read. The files may be intact. */
 export class ReadError extends Error {}
 
+/** For an error of the store's files other than damage or a full disk. */
+export function remedyFor(error: unknown): string {
+  const lacksDescriptors = /too many open files/i.test(String(error));
+  return lacksDescriptors ? "raise its limit of open files (ulimit -n) to 65536, and restart it" : "check its disk";
+}
+
 export function corruptionMessage(path: string, why: string): string {
   return `${path} is damaged: ${why}. Move the node's folder away and start again: the node is rebuilt from the other replicas`;
 }

@@ -12,7 +12,7 @@ import { type Fault, fault } from "../../src/base/kernel/fault.js";
 import { InvariantViolation, invariant } from "../../src/base/kernel/invariant.js";
 import type { Space } from "../../src/data/fragment/store.js";
 import { deadline } from "../platform/deadline.js";
-import { ReadError } from "./damage.js";
+import { ReadError, remedyFor } from "./damage.js";
 import type { Engine, EngineHost } from "./engine.js";
 import { freeSpaceOf, isOutOfSpace, minFreeBytes } from "./free-space.js";
 import type { Identity } from "./identity.js";
@@ -241,7 +241,7 @@ export function runStore(
       return giveUp(fault("INTERNAL", `the store broke the rule "${error.message}"; report this as a bug`));
     const action = error instanceof ReadError ? "read from" : "write to";
     const why = `the store could not ${action} disk (${error instanceof Error ? error.message : error})`;
-    giveUp(fault("DATA_DIR", `${why}; the node is stopping, so check its disk`));
+    giveUp(fault("DATA_DIR", `${why}; the node is stopping, so ${remedyFor(error)}`));
   }
   function giveUp(why: Fault): void {
     if (failure !== undefined) return;

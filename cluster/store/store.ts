@@ -6,7 +6,7 @@ import { existsSync, mkdirSync } from "node:fs";
 import { limits } from "../../src/base/config/limits.js";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import type { Log } from "../platform/log.js";
-import { checkMark } from "./damage.js";
+import { checkMark, remedyFor } from "./damage.js";
 import type { StoreContext } from "./engine.js";
 import { lmdbFileIn, usesRocksDb } from "./folder.js";
 import { isOutOfSpace, noSpaceToOpen } from "./free-space.js";
@@ -51,7 +51,8 @@ export async function openStore(
     const unmarked = checkMark(dir);
     if (!unmarked.ok) return unmarked;
     if (isOutOfSpace(error, dir)) return noSpaceToOpen(dir);
-    return fail("DATA_DIR", `the store in ${dir} cannot be opened: ${error instanceof Error ? error.message : error}`);
+    const why = error instanceof Error ? error.message : error;
+    return fail("DATA_DIR", `the store in ${dir} cannot be opened: ${why}; ${remedyFor(error)}`);
   }
 }
 

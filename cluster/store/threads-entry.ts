@@ -2,6 +2,7 @@
 
 import { workerData } from "piscina";
 import { loadAddonsThrough } from "../platform/addon-gate.js";
+import { load } from "../platform/entry-file.js";
 
 export interface Call {
   readonly module: string;
@@ -13,6 +14,6 @@ loadAddonsThrough(workerData);
 let loaded: Promise<Record<string, (input: unknown) => unknown>> | undefined;
 
 export default async function run({ module, name, input }: Call): Promise<unknown> {
-  loaded ??= import(module);
+  loaded ??= load(module) as NonNullable<typeof loaded>;
   return (await loaded)[name]?.(input);
 }

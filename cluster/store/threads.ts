@@ -4,6 +4,7 @@
 import type { Transferable } from "node:worker_threads";
 import { Piscina } from "piscina";
 import { closeAddonGate, createAddonGate } from "../platform/addon-gate.js";
+import { programFile } from "../platform/entry-file.js";
 import type { Call } from "./threads-entry.js";
 
 type Functions<Module> = { [Name in keyof Module]: (input: never) => unknown };
@@ -12,12 +13,18 @@ export class ModuleThreads<Module extends Functions<Module>> {
   private readonly addonGate = createAddonGate();
   private pool: Piscina | undefined;
   private isClosed = false;
+  private readonly file: string;
 
-  /** A single thread stays, and runs its calls concurrently. Of several, each runs one call, and ends when idle. */
+  /**
+   * `module` is relative to the build folder. A single thread stays, and runs its calls concurrently. Of several, each
+   * runs one call, and ends when idle.
+   */
   constructor(
-    private readonly module: URL,
+    module: string,
     private readonly maxThreads = 1,
-  ) {}
+  ) {
+    this.file = programFile(module).href;
+  }
 
   call<Name extends keyof Module & string>(
     name: Name,
@@ -36,7 +43,7 @@ export class ModuleThreads<Module extends Functions<Module>> {
       recordTiming: false,
       execArgv: [],
     }).on("error", () => undefined);
-    const call: Call = { module: this.module.href, name, input };
+    const call: Call = { module: this.file, name, input };
     return this.pool.run(call, { transferList: transferList as never });
   }
 

@@ -36,6 +36,7 @@ export const programs = {
     stalls: test("nats-stall", "connections and rows after NATS stalls of 5 to 60 s", {
       FORESHARD_STALLS: "5,15,30,60",
     }),
+    store: lab("check/store", "a conversion from LMDB, thousands of fragments, and the split of a full one"),
     "update-range": lab("check/update-range", "a million rows updated once, through a node kill, a split and a resume"),
     upgrade: lab("check/upgrade", "a rolling upgrade from an earlier release under load"),
   },

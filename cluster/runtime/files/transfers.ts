@@ -14,7 +14,7 @@ export interface TransferHost {
 }
 
 export class FileTransfers {
-  private readonly thread = new ModuleThreads<typeof transferThread>(new URL("./transfer-thread.js", import.meta.url));
+  private readonly thread = new ModuleThreads<typeof transferThread>("cluster/runtime/files/transfer-thread.js");
   private readonly setup: transferThread.Setup;
 
   constructor(

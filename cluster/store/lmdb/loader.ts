@@ -15,7 +15,7 @@ import { tuning } from "./tuning.js";
 
 export class PageLoader implements Loader {
   private readonly threads = new ModuleThreads<typeof loaderThread>(
-    new URL("./loader-thread.js", import.meta.url),
+    "cluster/store/lmdb/loader-thread.js",
     storeTuning.load.threads,
   );
   private readonly running = new Set<Promise<unknown>>();

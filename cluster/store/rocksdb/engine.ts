@@ -35,7 +35,7 @@ export class RocksDbEngine implements Engine {
   readonly features: Partial<Store>;
   readonly files: StoreFiles;
   host: EngineHost | undefined;
-  private readonly writer = new ModuleThreads<typeof writerThread>(new URL("./writer-thread.js", import.meta.url));
+  private readonly writer = new ModuleThreads<typeof writerThread>("cluster/store/rocksdb/writer-thread.js");
   private readonly instanceLoader: InstanceLoader;
   private readonly handles = new Map<number, Instance>();
   private instanceKeys = new InstanceKeys([], (id) => this.handles.get(id) as Instance);

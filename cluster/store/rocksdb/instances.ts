@@ -183,6 +183,9 @@ export class Instances {
   async close(how: Closing): Promise<void> {
     this.isClosed = true;
     await this.flush;
+    // Closing would flush too, but only this shortens the log that the next start reads.
+    for (const open of this.open.values())
+      if (how === "keep" && open.buffered !== undefined) await this.flushOne(open).catch(() => undefined);
     for (const { instance } of this.open.values())
       try {
         if (how === "destroy") instance.db.destroy();

@@ -19,7 +19,7 @@ export interface LoadedStore {
 
 export class InstanceLoader implements Loader {
   private readonly threads = new ModuleThreads<typeof loaderThread>(
-    new URL("./loader-thread.js", import.meta.url),
+    "cluster/store/rocksdb/loader-thread.js",
     tuning.load.threads,
   );
   private isClosed = false;

@@ -52,7 +52,7 @@ export interface TrialClusterOptions extends NodeLimits {
   /** Additional arguments for `npm start`. */
   readonly more?: readonly string[];
   /** The start script of another build. Default: that of this build. */
-  readonly startScript?: string;
+  readonly startScript?: string | undefined;
   /** Added to NODE_OPTIONS, so that they also apply to the hosts. */
   readonly inheritedOptions?: readonly string[];
   /** A module that every process of the cluster imports first. */

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { withStoreSnapshot } from "../../../../cluster/runtime/workers/store-reader.js";
 import { IoBudget } from "../../../../cluster/store/io.js";
 import type { NodeStore } from "../../../../cluster/store/node-store.js";
@@ -233,6 +235,15 @@ describe("a store on RocksDB", function () {
     assert.deepEqual(cached(), [false, false, false, false]);
     await new Promise<void>((done) => store.prefetch([keyOf(5000), span], false, done));
     assert.deepEqual(cached(), [true, true, true, false]);
+    await store.close(true);
+  });
+
+  it("names the remedy if it runs out of file descriptors, and loses nothing", async () => {
+    const victim = fileURLToPath(new URL("./descriptor-victim.js", import.meta.url));
+    const { stdout } = spawnSync("prlimit", ["--nofile=128", process.execPath, victim, dir], { encoding: "utf8" });
+    assert.match(stdout, /Too many open files.*raise its limit of open files/i);
+    const store = await open(dir);
+    assert.equal(countOf(store.store, rowRange(prefix, rangeOf(0, positions))), positions);
     await store.close(true);
   });
 
