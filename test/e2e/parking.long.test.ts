@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { readFile, rename, rm, truncate, utimes } from "node:fs/promises";
 import { join } from "node:path";
 import { until } from "../../cluster/nats-server/until.js";
-import { flip, largestFileIn } from "../cluster/store/rocksdb/files.js";
+import { filesIn, flip, largestFileIn } from "../cluster/store/rocksdb/files.js";
 import { hangMs } from "../hang.js";
 import { GuardedCluster } from "./guarded-cluster.js";
 
@@ -72,7 +72,8 @@ describe("a node that returns after scale-in", function () {
 
   it("reports damaged rows and copies them again", async () => {
     await scaleTo(1);
-    flip(parkedFile(), (await readFile(parkedFile())).indexOf(marker));
+    // The nodes are threads, so the block cache outlives them. It has nothing of the file that the stop has written.
+    flip(filesIn(parkedFolder(cluster), ".sst").sort().at(-1) ?? assert.fail(), 10);
     await scaleTo(2);
     assert.deepEqual([await rowsOf("rows"), new Set(await incidents())], [expected, new Set(["parkedDamaged"])]);
   });
@@ -80,6 +81,7 @@ describe("a node that returns after scale-in", function () {
   it("starts empty if its store cannot be opened", async () => {
     await scaleTo(1);
     await truncate(parkedFile(), 500);
+    cluster.notices.length = 0;
     await scaleTo(2);
     assert.ok(cluster.notices.some((notice) => notice.includes("the parked folder of n2 is unusable")));
     await waitForIncident("parkedDamaged", /folder of n2.* unusable/);

@@ -2,8 +2,8 @@
 // - An instance of one table stores its keys without the table's prefix, so that its files can serve any table.
 // - RocksDB's own write-ahead log is off, because the store has one for all instances (`write-log.ts`).
 
-import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { constants, RocksDatabase, type RocksDatabaseOptions, registryStatus, Transaction } from "#rocksdb";
 import { allocate, type Bytes } from "../../../src/base/kernel/bytes.js";
 import type { StoreEntry } from "../../../src/data/fragment/store.js";
@@ -48,12 +48,14 @@ const keptEnding = ".kept";
  * refuses that until they are destroyed, so their files are moved aside meanwhile. The write log has what they lack.
  */
 export function releaseUnclosed(folder: string): void {
-  const unclosed = new Set(registryStatus().flatMap(({ path, closeError }) => (closeError === undefined ? [] : path)));
-  for (const name of new Set(readdirSync(folder).map((found) => found.replace(keptEnding, "")))) {
-    const path = join(folder, name);
-    if (unclosed.has(path) && !existsSync(path + keptEnding)) renameSync(path, path + keptEnding);
-    if (unclosed.has(path)) destroyUnclosed(path);
-    if (!existsSync(path + keptEnding)) continue;
+  for (const { path, closeError } of registryStatus()) {
+    if (closeError === undefined || ![resolve(folder), realpathSync(folder)].includes(dirname(path))) continue;
+    // The folder may have been deleted or replaced since.
+    if (existsSync(path) && !existsSync(path + keptEnding)) renameSync(path, path + keptEnding);
+    destroyUnclosed(path);
+  }
+  for (const name of readdirSync(folder).filter((found) => found.endsWith(keptEnding))) {
+    const path = join(folder, name.slice(0, -keptEnding.length));
     rmSync(path, { recursive: true, force: true });
     renameSync(path + keptEnding, path);
   }

@@ -247,6 +247,16 @@ describe("a store on RocksDB", function () {
     await store.close(true);
   });
 
+  it("starts empty in the same process after its close has failed and its folder was removed", async () => {
+    const first = await withReplica();
+    await durably(first, { writes: rowsOf(0, 10) });
+    fs.rmSync(dir, { recursive: true });
+    await first.close(false);
+    const second = await open(dir);
+    assert.equal(second.bootCount, 1);
+    await second.close(true);
+  });
+
   it("opens again in the same process after it was closed on a full disk", async () => {
     const disk = await SmallDisk.mount(root, 96);
     if (typeof disk === "string") assert.fail(disk);
