@@ -29,7 +29,7 @@ const options = new Command("check store")
   .parse()
   .opts<{ parts: (keyof typeof parts)[]; rows: number; fragments: number; splitMib: number }>();
 
-const [table, nodes, deadlineMs, timeoutMs] = ["rows", ["n1", "n2", "n3"], 120_000, 1_800_000];
+const [table, nodes, deadlineMs, timeoutMs] = ["rows", ["n1", "n2", "n3"], 60_000, 1_800_000];
 const limits = { nodes: nodes.length, nodeMemory: 768, nodeReads: 3000 };
 const rowsPerBatch = 250;
 
