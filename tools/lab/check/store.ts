@@ -143,7 +143,7 @@ async function split(cleanup: Cleanup): Promise<Finding[]> {
   await client.admin.setPolicy({ mode: "static" });
   await client.admin.createTable({ name: table, key: "number", partitioning: "range" });
   await client.admin.createTable({ name: "light" });
-  const rows = 1200 * options.splitMib;
+  const rows = 1220 * options.splitMib;
   await load(client, rows, orderOf);
   const beside = await lightClient(cleanup, cluster, "light", 200);
   const [whole, ...others] = await client.cluster.fragments(table);
