@@ -13,7 +13,7 @@ import { entriesWithin } from "../../../src/data/fragment/copy-rate.js";
 import { comparedPerCopied, fingerprintsOf, isMatched, maxFingerprints } from "../../../src/data/fragment/delta.js";
 import { positionOfRowKey, rowKey, rowRange } from "../../../src/data/fragment/layout.js";
 import { coalesce, contains, intersect, withoutRange } from "../../../src/data/fragment/range.js";
-import { type Replica, uncopiedRange } from "../../../src/data/fragment/replica.js";
+import { isCompleteReplica, type Replica, uncopiedRange } from "../../../src/data/fragment/replica.js";
 import { isEmptyRange, type StoreEntry, salvage, spanOf } from "../../../src/data/fragment/store.js";
 import { maxSteps } from "../../../src/data/query/budget.js";
 import type { Position, PositionRange } from "../../../src/data/table/table.js";
@@ -45,7 +45,13 @@ export function startDelta(state: WithCopies): Delta | undefined {
   const { replica, wiring } = state;
   if (replica.place === undefined && isDamaged(state)) return undefined;
   const isEmpty = isEmptyRange(wiring.store, keysAfter(state, replica.place?.cursor ?? emptyBytes));
-  return isEmpty ? undefined : { offered: [], isDamaged: false };
+  return isEmpty
+    ? undefined
+    : {
+        offered: [],
+        isDamaged: false,
+        localBytes: isCompleteReplica(replica) && replica.lsn > 0 ? replica.bytes : undefined,
+      };
 }
 
 /** The baselines whose rows have entries in all indexes, except for those that will be built from the start. */

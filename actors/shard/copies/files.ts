@@ -61,8 +61,11 @@ export function offerFiles(state: WithCopies, name: string, to: ReplyTo): Effect
 
 /** Call for the first chunk of a session. */
 export function startFetch(state: WithCopies, copy: CopyRun, chunk: CopyChunk, { random }: Context): void {
-  const takesFiles = state.wiring.store.takesFiles?.() === true && copy.delta === undefined;
-  if (chunk.hasFiles !== true || !takesFiles || chunk.nextCursor[0] !== rowsPart) return;
+  const { replica, wiring } = state;
+  if (chunk.hasFiles !== true || wiring.store.takesFiles?.() !== true || chunk.nextCursor[0] !== rowsPart) return;
+  // A new replica may have applied the first records of the log. Most rows would then be sent one by one anyway.
+  if (replica.place === undefined && (copy.delta?.localBytes ?? chunk.bytes) < chunk.bytes / 2) copy.delta = undefined;
+  if (copy.delta !== undefined) return;
   copy.files = { name: random.hex(8), ticket: 0, offer: undefined, dueMs: 0, isAttached: false };
 }
 

@@ -146,6 +146,8 @@ export interface Stretch {
 }
 
 export interface Delta {
+  /** The size of the local rows, if they are those of an outdated replica. */
+  readonly localBytes: number | undefined;
   /** The local rows whose fingerprints were sent with the outstanding request. */
   offered: readonly StoreEntry[];
   /** The loading of the local rows after `cursor`. */
