@@ -181,6 +181,18 @@ describe("shard: copying over existing rows", () => {
     assertSame(n3, n1);
   });
 
+  it("asks for the source's files instead, if it has less than half of the rows", () => {
+    const asksForFiles = (added: number): boolean => {
+      const { n1, n2 } = outdated((node) => node.exec(...Array.from({ length: added }, (_, n) => put(`new${n}`, n))));
+      Object.assign(n1.store, { hasFiles: () => true });
+      Object.assign(n2.store, { takesFiles: () => true });
+      copy(n2, n1, { limit: 1 });
+      n2.pass(20);
+      return n2.asks.some(({ body }) => (body as PeerRequest).kind === "files");
+    };
+    assert.deepEqual([10, 3 * rows].map(asksForFiles), [false, true]);
+  });
+
   it("compares all rows on a node that has a fragment's only replica", () => {
     const { n1, n2 } = outdated(changeFew);
     n2.services.parking.noteSoleReplicas(0, true);
