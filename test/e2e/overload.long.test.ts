@@ -10,7 +10,9 @@ describe("overload", () => {
   const siege = new GuardedCluster();
   before(async function () {
     this.timeout(60_000);
-    await siege.begin();
+    // With ample memory, V8 leaves several hundred MiB of garbage uncollected, which says nothing about the queues.
+    process.env.FORESHARD_MEMORY_MIB = "1024";
+    await siege.begin().finally(() => delete process.env.FORESHARD_MEMORY_MIB);
     await siege.client.admin.createTable({ name: "busy", fragments: 2 });
   });
   afterEach(() => siege.assertUnharmed());
