@@ -16,13 +16,17 @@ import { Damage, Instance, instanceFolder, type Litter, releaseUnclosed } from "
 import { type Sizing, tuning } from "./tuning.js";
 import { WriteLog } from "./write-log.js";
 
+/** Changes that are only in memory: their size, and a record that precedes or is the first of them. */
+interface Buffered {
+  bytes: number;
+  readonly since: number;
+}
+
 interface Open {
   readonly instance: Instance;
   applied: number;
-  /** The changes that are only in memory: their size, and a record that precedes or is the first of them. */
-  buffered: { bytes: number; readonly since: number } | undefined;
-  /** The first record of the flushes that are running. */
-  readonly flushing: number[];
+  buffered: Buffered | undefined;
+  readonly flushing: Buffered[];
   readonly litter: Litter;
 }
 
@@ -298,16 +302,20 @@ export class Instances {
   }
 
   /** A compaction rewrites the whole instance, so it waits until a large part of that is deleted. */
-  private isLittered({ instance, litter: { keys, bytes } }: Open): boolean {
+  private isLittered({ instance, buffered, flushing, litter: { keys, bytes } }: Open): boolean {
     if (keys >= tuning.litter.keys && keys > instance.estimatedKeys / 2) return true;
     const unusedBytes = Math.max(bytes, instance.blobGarbageBytes);
-    return unusedBytes >= tuning.litter.bytes && unusedBytes > instance.fileBytes / 3;
+    if (unusedBytes < tuning.litter.bytes) return false;
+    return (
+      3 * unusedBytes > flushing.reduce((sum, one) => sum + one.bytes, instance.fileBytes + (buffered?.bytes ?? 0))
+    );
   }
 
   private async flushOne(open: Open): Promise<void> {
-    const { bytes, since } = open.buffered ?? { bytes: 0, since: this.log.last };
+    const flushed = open.buffered ?? { bytes: 0, since: this.log.last };
+    const { bytes, since } = flushed;
     open.buffered = undefined;
-    open.flushing.push(since);
+    open.flushing.push(flushed);
     try {
       await open.instance.flush();
     } catch (error) {
@@ -315,13 +323,13 @@ export class Instances {
       open.buffered = { bytes: bytes + (later?.bytes ?? 0), since: Math.min(since, later?.since ?? since) };
       throw error;
     } finally {
-      open.flushing.splice(open.flushing.indexOf(since), 1);
+      open.flushing.splice(open.flushing.indexOf(flushed), 1);
     }
     this.trimLog();
   }
 
   private trimLog(): void {
-    const needed = [...this.open.values()].flatMap(({ buffered, flushing }) => [...flushing, buffered?.since ?? []]);
-    this.log.trimBefore(Math.min(this.log.last, ...needed.flat()));
+    const needed = [...this.open.values()].flatMap(({ buffered, flushing }) => flushing.concat(buffered ?? []));
+    this.log.trimBefore(Math.min(this.log.last, ...needed.map(({ since }) => since)));
   }
 }
