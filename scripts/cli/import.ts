@@ -1,5 +1,5 @@
 // Implements `foreshard import`, a resumable bulk load of CSV or JSON. A file is validated in full before anything is
-// written, so errors in it leave the table untouched. A large file is written in key order.
+// written, so errors in it leave the table untouched.
 
 import type { Command } from "commander";
 import { readIndexes, readQuotas } from "../../cluster/backup/settings.js";
@@ -61,8 +61,6 @@ const defaultTimeoutMs = 180_000;
 const saveEveryMs = 500;
 /** The rows of a stream that are checked before any is written. */
 const checkedStreamRows = 1000;
-/** Sorting a smaller file gains little. */
-const minSortedBytes = 16 * 1024 * 1024;
 
 export function addImportCommand(program: Command): void {
   withCommon(program.command("import").argument("<table>").argument("<file>", "- for standard input"))
@@ -76,8 +74,8 @@ export function addImportCommand(program: Command): void {
     .option("--drop-key", "leave the key's columns out of the documents")
     .option("--nest", "store a column or field such as address.city as a nested object")
     .option("--resume", "resume an interrupted import of this file")
-    .option("--sort", "write in key order, using temporary space in TMPDIR (default for files of 16 MiB or more)")
-    .option("--no-sort", "write in the order of the file")
+    .option("--sort", "write in key order, using temporary space in TMPDIR")
+    .option("--no-sort", "write in the order of the file (default)")
     .option("--in-flight <rows>", `maximum rows in flight (default: ${defaultInFlightRows})`, positive("--in-flight"))
     .action(acting(importRows));
 }
@@ -219,7 +217,7 @@ function advanceCheck({ info, source }: ImportJob, unique: readonly IndexShape[]
 /** With a unique index, a row may need a value that an earlier row of the file releases. */
 function shouldSort({ mark, earlier, flags }: ImportJob, hasUniqueIndex: boolean): boolean {
   if (mark !== undefined && !hasUniqueIndex)
-    return earlier.rows > 0 ? earlier.order !== undefined : (flags.sort ?? mark.sizeBytes >= minSortedBytes);
+    return earlier.rows > 0 ? earlier.order !== undefined : flags.sort === true;
   if (flags.sort !== true) return false;
   throw new UsageError(
     "--sort needs a regular file and a table without unique indexes; omit it, or create them afterwards",

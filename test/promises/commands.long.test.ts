@@ -136,7 +136,7 @@ describe("the manual on a real cluster", function () {
       assert.match(await run(...command.replace("TABLE", "watched").split(" "), "--json"), expected, command);
   });
 
-  it("sorts a file of 16 MiB or more, unless an option or a unique index decides", async () => {
+  it("sorts a file only with --sort, which a unique index rules out", async () => {
     let tables = 0;
     async function isSorted(bytes: number, flags: readonly string[], unique = false): Promise<boolean> {
       const name = `sorted${++tables}`;
@@ -150,9 +150,9 @@ describe("the manual on a real cluster", function () {
       const [a, b] = (await guarded.client.table(name).page()).rows.map(({ version }) => version);
       return Number(a) < Number(b);
     }
-    assert.deepEqual([await isSorted(16 * MiB - 1, []), await isSorted(16 * MiB, [])], [false, true]);
-    assert.deepEqual([await isSorted(100, ["--sort"]), await isSorted(16 * MiB, ["--no-sort"])], [true, false]);
-    assert.equal(await isSorted(16 * MiB, [], true), false);
+    assert.deepEqual([await isSorted(16 * MiB, []), await isSorted(100, ["--no-sort"])], [false, false]);
+    assert.equal(await isSorted(100, ["--sort"]), true);
+    await assert.rejects(isSorted(100, ["--sort"], true), /without unique indexes/);
   });
 
   it("imports and exports with a --deadline beyond that of a request", async () => {
