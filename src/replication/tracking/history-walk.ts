@@ -34,6 +34,8 @@ export interface WalkStart extends Branch {
 export class HistoryWalk {
   reached: PositionRange[] = [];
   changed = new KeySorter();
+  /** The changes of the branches without a baseline. Once they are too many, no later copy would use older ones. */
+  private readonly carried = new KeySorter();
   private branches: Branch[];
   /** The newest hashes of baselines that the walk has yet to pass. */
   private readonly unseen: Set<string>;
@@ -79,9 +81,9 @@ export class HistoryWalk {
   }
 
   private pass({ fragment, range, baselines }: Branch, { lsn, previousHash, link, positions }: Summary): Branch[] {
-    if (baselines.length > 0)
-      for (const position of unpacked(positions))
-        if (baselines.some((baseline) => contains(baseline.range, position))) this.changed.add(position);
+    for (const position of unpacked(positions))
+      if (baselines.some((baseline) => contains(baseline.range, position))) this.changed.add(position);
+      else if (baselines.length === 0 && contains(range, position)) this.carried.add(position);
     const before = { fragment, lsn: lsn - 1, hash: previousHash, range, baselines };
     if (link === undefined) return this.arrive(before);
     return [
@@ -108,15 +110,18 @@ export class HistoryWalk {
   }
 
   private applyLimits({ timeMs }: Summary): void {
-    const { start, changed } = this;
-    if (changed.bytes > changedBytes || changed.count > Math.max(minChanged, changedShare * start.rows)) {
+    const { start } = this;
+    const areTooMany = ({ bytes, count }: KeySorter): boolean =>
+      bytes > changedBytes || count > Math.max(minChanged, changedShare * start.rows);
+    if (areTooMany(this.changed)) {
       this.reached = [];
       this.changed = new KeySorter();
       this.branches = this.branches.map((branch) => ({ ...branch, baselines: [] }));
     }
     const exceeds = (share: number): boolean => this.bytes > Math.max(minBytes, share * start.bytes);
+    const hasEnough = exceeds(carriedShare) || areTooMany(this.carried) || (timeMs > 0 && timeMs < start.horizonMs);
     if (exceeds(searchShare)) this.branches = [];
-    else if (exceeds(carriedShare) || this.branches.length > maxBranches || (timeMs > 0 && timeMs < start.horizonMs))
+    else if (hasEnough || this.branches.length > maxBranches)
       this.branches = this.branches.filter(({ baselines }) => baselines.length > 0).slice(0, maxBranches);
   }
 }

@@ -132,6 +132,25 @@ describe("the change history", () => {
     assert.deepEqual([walk.take(page.subarray(0, -1)), walk.reached], [undefined, []]);
   });
 
+  it("travels with a first copy only as far back as a later one could use it", () => {
+    const carriedRecords = (keyOf: (record: number, n: number) => number): number => {
+      const [host, copied] = [new Host(), new Host()];
+      const heads = [host.write(start, [])];
+      for (let record = 0; record < 30; record++) {
+        const keys = Array.from({ length: 100 }, (_, n) => keyOf(record, n));
+        heads.unshift(host.write(heads[0] ?? start, keys));
+      }
+      const [head = start] = heads;
+      host.walk(head, [], copied);
+      const reaching = (from: Host) => heads.filter((one) => from.walk(head, [parkedAt(one)]).reached.length > 0);
+      assert.deepEqual(reaching(copied), reaching(host));
+      const isCarried = (point: Head): boolean =>
+        copied.history.spansUpTo(prefix, point).some((span) => readPage(copied.store, span, point).length > 0);
+      return heads.filter(isCarried).length;
+    };
+    assert.deepEqual([carriedRecords((record, n) => 100 * record + n), carriedRecords((_record, n) => n)], [11, 31]);
+  });
+
   for (const [limit, stepMs, maxBytes] of [
     ["age", hourMs, 1e9],
     ["size", 0, 600],
