@@ -7,7 +7,7 @@ import { crc32 } from "node:zlib";
 import type { Bytes } from "../../src/base/kernel/bytes.js";
 import { sealBytes } from "../../src/data/fragment/sealed-write.js";
 
-export const checksumBytes = sealBytes;
+const checksumBytes = sealBytes;
 /** The checksum of a compressed value has these bits inverted. */
 export const compressedMask = 0xffffffff;
 

@@ -1,6 +1,6 @@
 // A hash table for one batch of buffered writes (a `Layer`), keyed by bytes and without an object per entry. Writes
 // live through many garbage collections; as objects they would cost more to keep than to write to disk.
-// - A chunk stores each entry as key, value and space for the checksum.
+// - A chunk stores each entry as its key and then its value.
 // - A value is replaced in place if the new one fits, as is usual for replica metadata and hot rows. Views are therefore
 //   valid only until the next change.
 // - The memory of a sealed row becomes a chunk itself, which is only read.
@@ -9,7 +9,6 @@ import { randomInt } from "node:crypto";
 import type { Bytes } from "../../src/base/kernel/bytes.js";
 import { rowValueBytes, writeRowValue } from "../../src/data/fragment/layout.js";
 import type { SealedWrite } from "../../src/data/fragment/sealed-write.js";
-import { checksumBytes } from "./checksum.js";
 
 /** Layout of an entry's fields in `numbers`. `roomAt` is the largest value length that may be written in place. */
 const [hashAt, chunkAt, offsetAt, keyLengthAt, valueLengthAt, roomAt, width] = [0, 1, 2, 3, 4, 5, 6] as const;
@@ -80,7 +79,7 @@ export class EntryTable {
     numbers[line + offsetAt] = offset;
     numbers[line + valueLengthAt] = value.length;
     numbers[line + roomAt] = noRoom;
-    this.bytes += key.length + value.length + checksumBytes;
+    this.bytes += key.length + value.length;
   }
 
   /**
@@ -100,11 +99,6 @@ export class EntryTable {
     this.current = -1;
   }
 
-  /** Whether the entry's checksum has been written already. */
-  isSealed(entry: number): boolean {
-    return this.chunkOf(entry).isSealed;
-  }
-
   key(entry: number): Bytes {
     return this.view(entry, 0, this.number(entry, keyLengthAt));
   }
@@ -113,16 +107,10 @@ export class EntryTable {
     return this.chunkOf(entry).all[this.number(entry, offsetAt)];
   }
 
-  /** Returns undefined for a deletion. `more` extends the view into the checksum space. */
-  value(entry: number, more = 0): Bytes | undefined {
+  /** Returns undefined for a deletion. */
+  value(entry: number): Bytes | undefined {
     const length = this.number(entry, valueLengthAt);
-    return length === deleted ? undefined : this.view(entry, this.number(entry, keyLengthAt), length + more);
-  }
-
-  /** A contiguous view of key and value. */
-  whole(entry: number): Bytes | undefined {
-    const length = this.number(entry, valueLengthAt);
-    return length === deleted ? undefined : this.view(entry, 0, this.number(entry, keyLengthAt) + length);
+    return length === deleted ? undefined : this.view(entry, this.number(entry, keyLengthAt), length);
   }
 
   /** Returns the key's entry, with space for a value of this length. */
@@ -131,7 +119,7 @@ export class EntryTable {
     const line = entry * width;
     this.numbers[line + valueLengthAt] = valueLength;
     if (valueLength <= this.number(entry, roomAt)) return entry;
-    const size = key.length + (valueLength === deleted ? 0 : valueLength + checksumBytes);
+    const size = key.length + Math.max(0, valueLength);
     const chunk = this.chunkFor(size);
     const { numbers, used } = this;
     for (let at = 0; at < key.length; at++) chunk[used + at] = key[at] as number;
