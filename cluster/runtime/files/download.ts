@@ -3,6 +3,7 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import type { Bytes } from "../../../src/base/kernel/bytes.js";
 import type { FetchProgress } from "../../../src/base/kernel/effect.js";
 import { unpack } from "../../../src/base/kernel/msgpack.js";
@@ -22,6 +23,17 @@ const piecesInFlight = 4;
 const triesPerRequest = 4;
 /** Covers the start of the source's thread, and the flush before its checkpoint. */
 const triesToList = 100;
+/** A larger sync would delay those of the log, which may be on the same file system. */
+const syncBytes = 2 * 1024 * 1024;
+
+/** All downloads sync one at a time, because the node's reads need the other threads of libuv's pool. */
+let lastSync: Promise<void> = Promise.resolve();
+
+function sync(fd: number): Promise<void> {
+  const synced = lastSync.then(() => promisify(fs.fdatasync)(fd));
+  lastSync = synced.catch(() => undefined);
+  return synced;
+}
 
 export class Download {
   private files: FileList | undefined;
@@ -71,7 +83,7 @@ export class Download {
 
   private async copy(file: string, from: number, to: number): Promise<void> {
     const fd = fs.openSync(join(this.folder, file), from === 0 ? "w" : "r+");
-    let next = from;
+    let [next, unsyncedBytes] = [from, 0];
     const lane = async (): Promise<void> => {
       while (next < to) {
         const [offset, length] = [next, Math.min(this.link.pieceBytes, to - next)];
@@ -79,6 +91,10 @@ export class Download {
         await this.link.pace(length);
         const piece = await this.read(file, offset, length);
         for (let done = 0; done < length; ) done += fs.writeSync(fd, piece, done, length - done, offset + done);
+        unsyncedBytes += length;
+        if (unsyncedBytes < syncBytes) continue;
+        unsyncedBytes = 0;
+        await sync(fd);
       }
     };
     const lanes = Array.from({ length: piecesInFlight }, () => lane().finally(() => (next = to)));
@@ -86,7 +102,7 @@ export class Download {
       // No lane may write after the file is closed.
       await Promise.allSettled(lanes);
       await Promise.all(lanes);
-      fs.fdatasyncSync(fd);
+      await sync(fd);
     } finally {
       fs.closeSync(fd);
     }

@@ -8,6 +8,7 @@ import type { Bytes } from "../../../src/base/kernel/bytes.js";
 import type { FetchProgress } from "../../../src/base/kernel/effect.js";
 import { pack, unpack } from "../../../src/base/kernel/msgpack.js";
 import { subjects } from "../../../src/base/names/subjects.js";
+import { lowerThreadPriority } from "../../platform/thread-priority.js";
 import { IoBudget } from "../../store/io.js";
 import { Instance } from "../../store/rocksdb/instance.js";
 import { type Connection, openConnection } from "../connection.js";
@@ -39,6 +40,8 @@ const keysPerTurn = 4096;
 /** By the name of their folder. */
 const transfers = new Map<string, Transfer>();
 let connecting: Promise<Connection> | undefined;
+
+lowerThreadPriority(10);
 
 setInterval(() => {
   for (const [name, transfer] of transfers) if (++transfer.idleTicks > expiry.ticks) discard(name);
