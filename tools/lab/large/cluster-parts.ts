@@ -46,7 +46,10 @@ export function checkScaleOut(trial: LargeTrial<Foreshard>): Promise<Finding[]> 
   });
 }
 
-/** The cost includes all that the cluster does meanwhile, and the time includes the start of the node. */
+/**
+ * The time includes the start of the node. The cost includes all that the cluster does meanwhile, so the part that the
+ * light client causes without any copy is printed beside it.
+ */
 export async function checkJoin(trial: LargeTrial<Foreshard>): Promise<Finding[]> {
   const { servers, setNodeRange, client, cluster, rowBytes } = trial.subject;
   let printed = "";
@@ -61,18 +64,28 @@ export async function checkJoin(trial: LargeTrial<Foreshard>): Promise<Finding[]
     return isEven && (await client.cluster.moves()).length === 0;
   };
   const earlier = rowBytes();
-  let [cpuMs, ms] = [Number.NaN, Number.NaN];
-  const findings = await trial.finishes(async () => {
+  const costs: { readonly cpuMs: number; readonly ms: number }[] = [];
+  async function measure(work: () => Promise<unknown>): Promise<Finding[]> {
     const [processes, startMs] = [await cluster.family(), performance.now()];
-    await setNodeRange(servers + 1, servers + 1);
-    if (!(await until(() => hasJoined().catch(() => false), 1000 * trial.options.timeout, pollMs)))
-      throw new Error("the new node did not receive its share");
-    [cpuMs, ms] = [cpuMsBetween(processes, await cluster.family()), performance.now() - startMs];
-  });
+    await work();
+    costs.push({ cpuMs: cpuMsBetween(processes, await cluster.family()), ms: performance.now() - startMs });
+    return [];
+  }
+  await trial.besideLightClient(() => measure(() => sleep(1000 * trial.options.seconds)));
+  const findings = await trial.finishes(() =>
+    measure(async () => {
+      await setNodeRange(servers + 1, servers + 1);
+      if (!(await until(() => hasJoined().catch(() => false), 1000 * trial.options.timeout, pollMs)))
+        throw new Error("the new node did not receive its share");
+    }),
+  );
+  const unknown = { cpuMs: Number.NaN, ms: Number.NaN };
+  const [before = unknown, { cpuMs, ms } = unknown] = costs;
   const added = sum([...rowBytes()].map(([node, bytes]) => (earlier.has(node) ? 0 : bytes)));
   const jsonBytes = (jsonBytesOf(trial.options.rows) * added * servers) / sum([...earlier.values()]);
   const [cpuPerGb, megabytesPerS] = [cpuMs / (jsonBytes / 1e6), jsonBytes / ms / 1000];
-  const cost = `${cpuPerGb.toFixed(1)}, for ${(jsonBytes / 1e9).toFixed(2)} GB`;
+  const anyway = (1000 * before.cpuMs) / before.ms / megabytesPerS;
+  const cost = `${cpuPerGb.toFixed(1)}, of which ${anyway.toFixed(1)} also without it, for ${(jsonBytes / 1e9).toFixed(2)} GB`;
   return [
     ...findings,
     target("a first copy costs at most 12 CPU-seconds per GB of JSON", cost, cpuPerGb <= 12),

@@ -1,6 +1,7 @@
 // What the benchmark of large tables needs from a system, and how it reuses a loaded data folder.
 
 import { execFile } from "node:child_process";
+import { resolve } from "node:path";
 import { promisify } from "node:util";
 import type { Cleanup } from "../live/cleanup.js";
 import { evictFromPageCache } from "../live/disk-usage.js";
@@ -59,6 +60,15 @@ const run = promisify(execFile);
 
 /** Also evicts the files from the page cache. */
 export async function transfer(how: "copy" | "move", from: string, to: string): Promise<void> {
-  await (how === "copy" ? run("cp", ["-aT", "--reflink=auto", from, to]) : run("mv", ["-T", from, to]));
+  await (how === "copy" ? copy(from, to) : run("mv", ["-T", from, to]));
   await evictFromPageCache(to);
+}
+
+/** RocksDB never changes its table and blob files, so on one file system they are linked. */
+async function copy(from: string, to: string): Promise<unknown> {
+  const isLinked = await run("cp", ["-alT", from, to]).then(Boolean, () => false);
+  if (!isLinked) return run("cp", ["-aT", "--reflink=auto", from, to]);
+  const changeable = [".", "-type", "f", "!", "-name", "*.sst", "!", "-name", "*.blob"];
+  const replace = ["cp", "-a", "--reflink=auto", "--remove-destination", "--parents", "-t", resolve(to), "{}", "+"];
+  return run("find", [...changeable, "-exec", ...replace], { cwd: from });
 }
