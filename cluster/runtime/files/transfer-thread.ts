@@ -8,7 +8,7 @@ import type { Bytes } from "../../../src/base/kernel/bytes.js";
 import type { FetchProgress } from "../../../src/base/kernel/effect.js";
 import { pack, unpack } from "../../../src/base/kernel/msgpack.js";
 import { subjects } from "../../../src/base/names/subjects.js";
-import { lowerThreadPriority } from "../../platform/thread-priority.js";
+import { behindRequests, lowerThreadPriority } from "../../platform/thread-priority.js";
 import { IoBudget } from "../../store/io.js";
 import { Instance } from "../../store/rocksdb/instance.js";
 import { type Connection, openConnection } from "../connection.js";
@@ -41,7 +41,7 @@ const keysPerTurn = 4096;
 const transfers = new Map<string, Transfer>();
 let connecting: Promise<Connection> | undefined;
 
-lowerThreadPriority(10);
+lowerThreadPriority(behindRequests);
 
 setInterval(() => {
   for (const [name, transfer] of transfers) if (++transfer.idleTicks > expiry.ticks) discard(name);

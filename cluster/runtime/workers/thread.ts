@@ -3,9 +3,7 @@
 import { isWorkerThread, workerData } from "piscina";
 import { loadAddonsThrough } from "../../platform/addon-gate.js";
 import { load, programFile } from "../../platform/entry-file.js";
-import { lowerThreadPriority } from "../../platform/thread-priority.js";
-
-const behindRequests = 5;
+import { behindRequests, lowerThreadPriority } from "../../platform/thread-priority.js";
 
 lowerThreadPriority(behindRequests);
 if (isWorkerThread) loadAddonsThrough(workerData);
