@@ -17,6 +17,7 @@ const entries = [
 const programs = [
   "cluster/host/host.js",
   "cluster/runtime/files/transfer-thread.js",
+  "cluster/runtime/files/verifier-thread.js",
   "cluster/runtime/workers/compute.js",
   "cluster/store/rocksdb/loader-thread.js",
   "cluster/store/rocksdb/writer-thread.js",

@@ -3,14 +3,13 @@
 
 import * as fs from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep, setImmediate as turnPassed } from "node:timers/promises";
-import type { Bytes } from "../../../src/base/kernel/bytes.js";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Msg } from "nats";
 import type { FetchProgress } from "../../../src/base/kernel/effect.js";
 import { pack, unpack } from "../../../src/base/kernel/msgpack.js";
 import { subjects } from "../../../src/base/names/subjects.js";
 import { behindRequests, lowerThreadPriority } from "../../platform/thread-priority.js";
 import { IoBudget } from "../../store/io.js";
-import { Instance } from "../../store/rocksdb/instance.js";
 import { type Connection, openConnection } from "../connection.js";
 import type { NatsAddress } from "../nats-address.js";
 import { Download } from "./download.js";
@@ -36,9 +35,10 @@ interface Transfer {
 
 const expiry = { tickMs: 20_000, ticks: 3 };
 const requestTimeoutMs = 3000;
-const keysPerTurn = 4096;
 /** By the name of their folder. */
 const transfers = new Map<string, Transfer>();
+/** Serves every reply, because the connection copies it at once. */
+const piece = Buffer.allocUnsafeSlow(maxPieceBytes + checksumBytes);
 let connecting: Promise<Connection> | undefined;
 
 lowerThreadPriority(behindRequests);
@@ -59,6 +59,7 @@ interface Fetch {
   readonly maxBytes: number;
 }
 
+/** Complete files do not expire before `verified` is called. */
 export async function fetch({ setup, source, name, maxBytes }: Fetch): Promise<FetchProgress> {
   try {
     const folder = join(setup.dir, name);
@@ -66,8 +67,7 @@ export async function fetch({ setup, source, name, maxBytes }: Fetch): Promise<F
     const transfer = { folder, download, idleTicks: Number.NEGATIVE_INFINITY };
     transfers.set(name, transfer);
     const progress = await download.advance(maxBytes);
-    if (progress.bytes === progress.totalBytes) await readAll(folder);
-    transfer.idleTicks = 0;
+    if (progress.bytes < progress.totalBytes) transfer.idleTicks = 0;
     return progress;
   } catch (error) {
     discard(name);
@@ -75,11 +75,16 @@ export async function fetch({ setup, source, name, maxBytes }: Fetch): Promise<F
   }
 }
 
+export function verified(name: string): void {
+  const transfer = transfers.get(name);
+  if (transfer !== undefined) transfer.idleTicks = 0;
+}
+
 export function keep(name: string): void {
   transfers.delete(name);
 }
 
-function discard(name: string): void {
+export function discard(name: string): void {
   const transfer = transfers.get(name);
   transfers.delete(name);
   if (transfer !== undefined) fs.rm(transfer.folder, { recursive: true, force: true }, () => undefined);
@@ -93,9 +98,8 @@ function connect(setup: Setup): Promise<Connection> {
       throw new Error(opened.fault.message);
     }
     opened.value.subscribe(subjects.files(node), (message) => {
-      void replyTo(message.data, setup)
-        .catch(() => new Uint8Array())
-        .then((reply) => message.respond(reply))
+      void serve(message, setup)
+        .catch(() => message.respond())
         .catch(() => undefined);
     });
     return opened.value;
@@ -120,8 +124,8 @@ function downloadOf(connection: Connection, setup: Setup, source: string, name: 
 }
 
 /** Rejects if this node does not have what is asked for. */
-async function replyTo(body: Bytes, setup: Setup): Promise<Bytes> {
-  const unpacked = unpack(body);
+async function serve(message: Msg, setup: Setup): Promise<unknown> {
+  const unpacked = unpack(message.data);
   const request = fileRequest.parse(unpacked.ok && unpacked.value);
   const transfer = transfers.get(offeredName(request.name));
   if (transfer === undefined || transfer.state === "failed") throw new Error("no such checkpoint");
@@ -129,30 +133,18 @@ async function replyTo(body: Bytes, setup: Setup): Promise<Bytes> {
   transfer.idleTicks = 0;
   if (request.kind === "read") {
     await pace(setup, request.length);
-    const reply = Buffer.allocUnsafe(request.length + checksumBytes);
+    const reply = piece.subarray(0, request.length + checksumBytes);
     const fd = fs.openSync(join(folder, request.file), "r");
     try {
       if (fs.readSync(fd, reply, 0, request.length, request.offset) < request.length) throw new Error("end of file");
     } finally {
       fs.closeSync(fd);
     }
-    return sealReply(reply);
+    return message.respond(sealReply(reply));
   }
   if (request.kind === "done") discard(offeredName(request.name));
   const isListed = request.kind === "list" && state === "ready";
   const sizeOf = (file: string) => ({ file, bytes: fs.statSync(join(folder, file)).size });
-  return sealReply(
-    Buffer.concat([pack(isListed ? fs.readdirSync(folder).map(sizeOf) : null), Buffer.alloc(checksumBytes)]),
-  );
-}
-
-/** Has RocksDB verify the checksum of every block, because a piece's own covers only its way between the nodes. */
-async function readAll(folder: string): Promise<void> {
-  const instance = new Instance(folder, "", { readOnly: true, noBlockCache: true });
-  try {
-    let keys = 0;
-    for (const _key of instance.readAll()) if (++keys % keysPerTurn === 0) await turnPassed();
-  } finally {
-    instance.close();
-  }
+  const list = pack(isListed ? fs.readdirSync(folder).map(sizeOf) : null);
+  return message.respond(sealReply(Buffer.concat([list, Buffer.alloc(checksumBytes)])));
 }

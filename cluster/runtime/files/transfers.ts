@@ -1,12 +1,15 @@
 // Performs the effects that move a replica's files between nodes. The work is done by a thread with its own connection
-// to NATS (`transfer-thread.ts`), which starts with the first transfer.
+// to NATS (`transfer-thread.ts`), which starts with the first transfer. Received files are verified on another, because
+// that may wait for the disk.
 
+import { join } from "node:path";
 import type { Effect, FetchProgress } from "../../../src/base/kernel/effect.js";
 import type { NodeStore, StoreFiles } from "../../store/node-store.js";
 import { ModuleThreads } from "../../store/threads.js";
 import type { NatsAddress } from "../nats-address.js";
 import { offeredName } from "./protocol.js";
 import type * as transferThread from "./transfer-thread.js";
+import type * as verifierThread from "./verifier-thread.js";
 
 export interface TransferHost {
   readonly node: string;
@@ -15,6 +18,7 @@ export interface TransferHost {
 
 export class FileTransfers {
   private readonly thread = new ModuleThreads<typeof transferThread>("cluster/runtime/files/transfer-thread.js");
+  private readonly verifier = new ModuleThreads<typeof verifierThread>("cluster/runtime/files/verifier-thread.js");
   private readonly setup: transferThread.Setup;
 
   constructor(
@@ -38,10 +42,17 @@ export class FileTransfers {
     });
   }
 
-  fetch({ source, name, maxBytes }: Extract<Effect, { kind: "fetchFiles" }>): Promise<FetchProgress> {
-    return this.thread
-      .call("fetch", { setup: this.setup, source, name, maxBytes })
-      .catch((error: Error) => ({ failure: error.message }));
+  async fetch({ source, name, maxBytes }: Extract<Effect, { kind: "fetchFiles" }>): Promise<FetchProgress> {
+    try {
+      const progress = await this.thread.call("fetch", { setup: this.setup, source, name, maxBytes });
+      if ("failure" in progress || progress.bytes < progress.totalBytes) return progress;
+      await this.verifier.call("verify", join(this.setup.dir, name));
+      await this.thread.call("verified", name);
+      return progress;
+    } catch (error) {
+      this.thread.call("discard", name).catch(() => undefined);
+      return { failure: error instanceof Error ? error.message : String(error) };
+    }
   }
 
   /** The store takes these files over, so they must not expire. */
@@ -49,7 +60,7 @@ export class FileTransfers {
     this.thread.call("keep", name).catch(() => undefined);
   }
 
-  close(): Promise<void> {
-    return this.thread.close();
+  async close(): Promise<void> {
+    await Promise.all([this.thread.close(), this.verifier.close()]);
   }
 }

@@ -5,7 +5,7 @@
 import { existsSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { constants, RocksDatabase, type RocksDatabaseOptions, registryStatus, Transaction } from "#rocksdb";
-import { allocate, type Bytes } from "../../../src/base/kernel/bytes.js";
+import { allocate, type Bytes, emptyBytes } from "../../../src/base/kernel/bytes.js";
 import type { StoreEntry } from "../../../src/data/fragment/store.js";
 import { type KeyRange, keyBytes } from "../overlay.js";
 import { tuning } from "./tuning.js";
@@ -117,6 +117,18 @@ function keyEncoderOf(table: Bytes): NonNullable<RocksDatabaseOptions["keyEncode
   };
 }
 
+/** Throws at any damage in the files of an instance that is not open. */
+export function readAllBlocks(folder: string): void {
+  // Copying the keys would add a third to the cost.
+  const keyEncoder = { ...keyEncoderOf(emptyBytes), readKey: () => emptyBytes };
+  const db = RocksDatabase.open(folder, { ...options, keyEncoder, readOnly: true, noBlockCache: true });
+  try {
+    for (const _key of db.getRange({ values: false, readaheadSize: tuning.readaheadBytes }));
+  } finally {
+    db.close();
+  }
+}
+
 export class Instance {
   readonly db: RocksDatabase;
   private readonly appliedKey: Bytes;
@@ -124,8 +136,8 @@ export class Instance {
   private snapshot: Transaction | undefined;
 
   /** `table` is empty for the shared instance. Blocks while it opens an instance that no other thread has open. */
-  constructor(folder: string, table: string, more: RocksDatabaseOptions = {}) {
-    this.db = RocksDatabase.open(folder, { ...options, keyEncoder: keyEncoderOf(keyBytes(table)), ...more });
+  constructor(folder: string, table: string) {
+    this.db = RocksDatabase.open(folder, { ...options, keyEncoder: keyEncoderOf(keyBytes(table)) });
     this.appliedKey = keyBytes(`\u0001${table}applied`);
     this.litterKey = keyBytes(`\u0001${table}litter`);
   }
@@ -192,11 +204,6 @@ export class Instance {
       // The binding leaves an exhausted iterator open, and so keeps its write buffers and files until it is collected.
       entries.return?.();
     }
-  }
-
-  /** Reads every block, and so throws at any damage. Yields after each key. */
-  *readAll(): Generator<unknown> {
-    yield* this.scan({ from: "", to: "\xff" }, { isBulk: true, keysOnly: true });
   }
 
   /** A null value deletes its key. Blocks during a write stall. */

@@ -105,7 +105,8 @@ export class Instances {
     }
     // Reads will assume that a small store is cached.
     if (this.sum((id) => this.bytesOf(id)) <= tuning.cachedStoreBytes)
-      for (const { instance } of this.open.values()) for (const _key of instance.readAll());
+      for (const { instance } of this.open.values())
+        for (const _key of instance.scan({ from: "", to: "\xff" }, { isBulk: true, keysOnly: true }));
     for (const created of [folder, this.root]) await syncFolder(created);
   }
 
