@@ -50,7 +50,7 @@ export const openForeshard: Open<Foreshard> = async (cleanup, options, restore) 
   }
   return {
     ...{ cluster, client, dataDir, limiter, servers, nodePids, setNodeRange },
-    // Unused keys cost the same device reads, whereas returning rows would exhaust a small machine's CPU first.
+    // Single gets of whole rows would exhaust a small machine's CPU first.
     flood: { workload: probes, keys: probedKeys },
     addressOf: async (table) => ({ kind: "library", login: cluster.login, table }),
     lineOf: (id, doc) => JSON.stringify({ id, ...doc }),

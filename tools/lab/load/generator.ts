@@ -186,9 +186,8 @@ export class Generator {
       case "get":
         return this.get(caller, row);
       case "probe": {
-        const unused = Array.from({ length: probedKeys }, () => keyOf(rows + keys.next(rows)));
-        const reply = caller.getMany?.(unused) ?? Promise.all(unused.map((key) => caller.get(key)));
-        return reply.then((found) => expectRows(found.every((one) => one == null)));
+        const probed = Array.from({ length: probedKeys }, () => keyOf(keys.next(rows)));
+        return supported(caller.probe?.(probed)).then((found) => expectRows(found === probedKeys));
       }
       case "put":
         return this.put(caller, row);

@@ -13,7 +13,7 @@ export interface Workload {
 
 /** Number of rows between the bounds of a `range` or an `aggregate`. */
 export const rangeRows = 50;
-/** Number of unused keys that one `probe` looks up. */
+/** Number of rows that one `probe` looks up. */
 export const probedKeys = 100;
 
 export const probes: Workload = { name: "probe", mix: { probe: 1 }, distribution: "uniform" };

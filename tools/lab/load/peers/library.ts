@@ -22,7 +22,8 @@ export async function libraryCaller(address: ForeshardAddress, deadlineMs?: numb
   const options = deadlineMs === undefined ? {} : { deadlineMs };
   return {
     get: (key) => table.get(key, options).then((row) => row?.doc),
-    getMany: (keys) => table.getMany(keys, { ...options, level: "any" }),
+    probe: async (keys) =>
+      (await table.getMany(keys, { ...options, level: "any", fields: ["total"] })).filter((row) => row !== null).length,
     put: (key, doc) => table.put(key, doc, options),
     range: (query) => table.page({ ...query, ...options }),
     aggregate: (query) => table.aggregate({ ...query, ...options }),

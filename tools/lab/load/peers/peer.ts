@@ -58,8 +58,8 @@ export interface Peer {
 export interface Caller<Value = Doc> {
   get(key: string): Promise<Value | undefined>;
   put(key: string, value: Value): Promise<unknown>;
-  /** Reads from any replica. Default: concurrent calls of `get`. */
-  getMany?(keys: readonly string[]): Promise<readonly unknown[]>;
+  /** Reads one field of each row from any replica, and returns the number of rows found. */
+  probe?(keys: readonly string[]): Promise<number>;
   /** Default: `put`. */
   insert?(key: string, value: Value): Promise<unknown>;
   range?(query: { from: string; to: string; limit: number }): Promise<unknown>;
