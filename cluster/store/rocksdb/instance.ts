@@ -14,6 +14,8 @@ export interface ScanOptions {
   readonly reverse?: boolean | undefined;
   /** For keys that are read once: they are read ahead, and do not enter the block cache. */
   readonly isBulk?: boolean | undefined;
+  /** Reads this far ahead in each file, and so fills the kernel's cache. */
+  readonly aheadBytes?: number | undefined;
   /** The values are then undefined. */
   readonly keysOnly?: boolean | undefined;
 }
@@ -184,7 +186,7 @@ export class Instance {
 
   *scan(
     { from, to }: KeyRange,
-    { reverse = false, isBulk = false, keysOnly = false }: ScanOptions,
+    { reverse = false, isBulk = false, aheadBytes = 0, keysOnly = false }: ScanOptions,
   ): Generator<StoreEntry> {
     const [low, high] = [keyBytes(from || "\0"), keyBytes(to)];
     const range = (this.snapshot ?? this.db).getRange({
@@ -195,7 +197,7 @@ export class Instance {
       exclusiveStart: false,
       inclusiveEnd: false,
       values: !keysOnly,
-      ...(isBulk ? { readaheadSize: tuning.readaheadBytes } : { fillCache: true }),
+      ...(isBulk ? { readaheadSize: tuning.readaheadBytes } : { readaheadSize: aheadBytes, fillCache: true }),
     }) as Iterable<StoreEntry>;
     const entries = range[Symbol.iterator]();
     try {

@@ -10,6 +10,7 @@ import { tuning } from "../tuning.js";
 import { sectionsOf, shared, tableOf } from "./extents.js";
 import { instanceFolder } from "./instance.js";
 import type * as loaderThread from "./loader-thread.js";
+import { type Loaded, ReadAhead } from "./read-ahead.js";
 import type { InstanceKeys } from "./stored-keys.js";
 
 export interface LoadedStore {
@@ -22,6 +23,7 @@ export class InstanceLoader implements Loader {
     "cluster/store/rocksdb/loader-thread.js",
     tuning.load.threads,
   );
+  private readonly readAhead = new ReadAhead();
   private isClosed = false;
 
   constructor(
@@ -43,13 +45,22 @@ export class InstanceLoader implements Loader {
       this.isClosed ? 0 : ((await this.store.keys().holderOf(key).load(key))?.length ?? 0);
     await Promise.all([
       inLanes(keys, (key) => this.io.load(options, () => loadKey(key))),
-      spans.length > 0 && this.io.load(options, () => this.threads.call("load", spans.flatMap(this.partsOf, this))),
+      spans.length > 0 && this.io.load(options, () => this.loadSpans(spans.flatMap(this.partsOf, this))),
     ]);
   }
 
   async close(): Promise<void> {
     this.isClosed = true;
     await this.threads.close();
+  }
+
+  /** Returns the number of bytes read. */
+  private async loadSpans(spans: readonly loaderThread.SpanLoad[]): Promise<number> {
+    const begun = spans.map((span) => ({ span, scan: this.readAhead.begin(span) }));
+    const loads = begun.map(({ span, scan: { aheadBytes } }) => ({ ...span, aheadBytes }));
+    const loaded = await this.threads.call("load", loads);
+    for (const [at, { span, scan }] of begun.entries()) this.readAhead.end(span, scan, loaded[at] as Loaded);
+    return loaded.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   private partsOf({ reverse, maxEntries, maxBytes, rows, ...keys }: StoreSpan): loaderThread.SpanLoad[] {

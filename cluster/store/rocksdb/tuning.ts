@@ -12,6 +12,8 @@ export const tuning = {
   /** The write log may be this many times as large as the write buffers. */
   logFactor: 2,
   readaheadBytes: 512 * KiB,
+  /** Spans that continue each other for `afterBytes` read twice that far ahead, up to `maxBytes`. */
+  longScans: { afterBytes: 128 * KiB, maxBytes: 2 * MiB, maxScans: 256 },
   /** Old values that the digests load at the same time. They share libuv's four threads with the loads of requests. */
   oldValueLoads: 8,
   /** Fewer deletions do not make the store compact an instance. Scans pass their tombstones, and their values take space. */
