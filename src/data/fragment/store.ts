@@ -5,7 +5,7 @@
 // - Returned bytes are immutable, so they may be retained or sent in replies.
 // - Entries from `range` may share a buffer. Callers that retain only a few should copy them.
 
-import { type Bytes, joinBytes } from "../../base/kernel/bytes.js";
+import { allocate, type Bytes } from "../../base/kernel/bytes.js";
 import type { StoreClear, StoreRead, StoreSpan } from "../../base/kernel/effect.js";
 import type { PositionRange } from "../table/table.js";
 import type { StoreSpace } from "./store-space.js";
@@ -123,7 +123,12 @@ export function isEmptyRange(store: Store, keys: StoreClear): boolean {
 }
 
 export function visitEach(entries: Iterable<StoreEntry>, visit: Visit): void {
-  for (const { key, value } of entries) if (!visit(joinBytes(key, value), key.length)) return;
+  for (const { key, value } of entries) {
+    const entry = allocate(key.length + value.length);
+    entry.set(key);
+    entry.set(value, key.length);
+    if (!visit(entry, key.length)) return;
+  }
 }
 
 /** What a store has counted since it was opened. Reads are those of requests and of log application. */
