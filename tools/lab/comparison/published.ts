@@ -129,21 +129,32 @@ function large({ cell }: Printed): Published {
 }
 
 function largeStore({ cell }: Printed): Published {
-  const cost = /^join: a first copy costs/;
   return {
     head: ["", "measured"],
     rows: [
       ["size of one copy, relative to the JSON", cell(/^load: a replica takes/, "measured", /([\d.]+),/)],
       ["inserts a second into the full table", cell(/^load: the last/, "measured", rate)],
       ["device reads for an insert, on each replica", cell(/^load: an insert makes/)],
+      ["uniform gets, as a share of the disks' read limit", cell(/^gets: uniform gets reach/, "measured", /(\d+ %)/)],
       ["p99 of a light client during a flood", cell(/^flood: its p99/, "measured", firstMs)],
       ["sum of a field", cell(/^sum: it finishes/)],
       ["its device reads for 1,000 rows", cell(/^sum: it makes at most/)],
       ["index build", cell(/^index: it finishes/)],
-      ["filling a fourth node, in MB of JSON a second", cell(/^join: first copies reach/, "measured", /([\d.]+)/)],
-      ["CPU-seconds of the cluster meanwhile, per GB", cell(cost, "measured", /([\d.]+)/)],
-      ["the part of that which the light client causes", cell(cost, "measured", /of which ([\d.]+)/)],
-      ["p99 of the light client meanwhile", cell(/^join: its p99/, "measured", firstMs)],
+    ],
+  };
+}
+
+function join({ cell }: Printed): Published {
+  const cost = /^join: a first copy costs/;
+  return {
+    head: ["", "measured"],
+    rows: [
+      ["JSON copied", cell(cost, "measured", /for (.*)/)],
+      ["rate, including the node's start", cell(/^join: first copies reach/)],
+      ["CPU-seconds per GB, in all processes", cell(cost, "measured", /([\d.]+)/)],
+      ["the part of that which they also use without a copy", cell(cost, "measured", /of which ([\d.]+)/)],
+      ["p99 of a light client", cell(/^join: its p99/, "measured", firstMs)],
+      ["its p99 without a copy", cell(/^join: its p99/, "measured", /idle (.*)/)],
     ],
   };
 }
@@ -406,6 +417,7 @@ export const published: ReadonlyMap<string, (saved: unknown) => Published> = new
   ["peers.json", peers],
   ["large.json", recorded(large)],
   ["large-store.json", recorded(largeStore)],
+  ["join.json", recorded(join)],
   ["overload.json", recorded(overload)],
   ["traffic.json", recorded(traffic)],
   ["resize.json", recorded(resize)],

@@ -18,7 +18,7 @@ import type { LargeTrial } from "./trial.js";
 
 const pollMs = 1000;
 const scaleOutSeconds = 180;
-/** A node has joined when no move runs and it has this share of an even part of the large table's replicas. */
+/** The part of an even share of the large table's replicas that a new node should get. */
 const minJoinedShare = 0.75;
 /** A restart is compared with that of a table of `smallShare` of the rows. It ends when `rows` rows can be read. */
 const restart = { smallShare: 0.01, maxGrowth: 1.25, rows: 200, deadlineMs: 60_000 };
@@ -52,15 +52,18 @@ export function checkScaleOut(trial: LargeTrial<Foreshard>): Promise<Finding[]> 
  */
 export async function checkJoin(trial: LargeTrial<Foreshard>): Promise<Finding[]> {
   const { servers, setNodeRange, client, cluster, rowBytes } = trial.subject;
+  const replicasPerNode = async (...names: string[]): Promise<number[]> => {
+    const fragments = (await Promise.all(names.map((name) => client.cluster.fragments(name)))).flat();
+    const holders = fragments.flatMap(({ replicas }) => replicas.map(({ node }) => node));
+    return [...new Set(holders)].sort().map((node) => holders.filter((one) => one === node).length);
+  };
   let printed = "";
+  // The cluster evens out the replicas of all tables together.
   const hasJoined = async (): Promise<boolean> => {
-    const holders = (await client.cluster.fragments(tables.large)).flatMap(({ replicas }) =>
-      replicas.map(({ node }) => node),
-    );
-    const counts = [...new Set(holders)].sort().map((node) => holders.filter((one) => one === node).length);
+    const counts = await replicasPerNode(...Object.values(tables));
     if (printed !== counts.join()) printProgress(`  replicas per node: ${counts.join(", ")}`);
     printed = counts.join();
-    const isEven = counts.length > servers && Math.min(...counts) >= (minJoinedShare * sum(counts)) / counts.length;
+    const isEven = counts.length > servers && (counts.at(-1) ?? 0) >= Math.floor(sum(counts) / counts.length);
     return isEven && (await client.cluster.moves()).length === 0;
   };
   const earlier = rowBytes();
@@ -86,8 +89,11 @@ export async function checkJoin(trial: LargeTrial<Foreshard>): Promise<Finding[]
   const [cpuPerGb, megabytesPerS] = [cpuMs / (jsonBytes / 1e6), jsonBytes / ms / 1000];
   const anyway = (1000 * before.cpuMs) / before.ms / megabytesPerS;
   const cost = `${cpuPerGb.toFixed(1)}, of which ${anyway.toFixed(1)} also without it, for ${(jsonBytes / 1e9).toFixed(2)} GB`;
+  const large = await replicasPerNode(tables.large);
+  const hasShare = (large[servers] ?? 0) >= (minJoinedShare * sum(large)) / (servers + 1);
   return [
     ...findings,
+    target("the node gets its share of the large table", `${large.join(", ")} replicas`, hasShare),
     target("a first copy costs at most 12 CPU-seconds per GB of JSON", cost, cpuPerGb <= 12),
     target("first copies reach 100 MB/s", `${megabytesPerS.toFixed(1)} MB/s`, megabytesPerS >= 100),
   ];
