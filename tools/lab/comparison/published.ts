@@ -154,7 +154,6 @@ function join({ cell }: Printed): Published {
       ["CPU-seconds per GB, in all processes", cell(cost, "measured", /([\d.]+)/)],
       ["the part of that which they also use without a copy", cell(cost, "measured", /of which ([\d.]+)/)],
       ["p99 of a light client", cell(/^join: its p99/, "measured", firstMs)],
-      ["its p99 without a copy", cell(/^join: its p99/, "measured", /idle (.*)/)],
     ],
   };
 }
