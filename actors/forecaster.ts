@@ -81,6 +81,8 @@ function initialState(config: ForecasterConfig, hash: Hash): ForecasterState {
     members: createMembers(config.id, hash),
     aggregators: createAggregators(horizons, config.sampleIntervalMs),
     latestWallMs: 0,
+    sampledUntilMs: undefined,
+    staleMs: 0,
     calendar: new Calendar(),
     specialCalendar: undefined,
     total: createTotal(),

@@ -28,6 +28,7 @@ export function followClock(state: ForecasterState, context: Context): Effects {
   state.aggregators = createAggregators(horizons, state.config.sampleIntervalMs);
   for (const key of state.entries.keys()) dropEntry(state, key, context.nowMs);
   state.pendingWork.slots = [];
+  state.sampledUntilMs = undefined;
   state.forecastCache.sweep(context.nowMs, -1);
   total.means.clear();
   total.nodes.clear();

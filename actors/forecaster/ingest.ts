@@ -16,6 +16,7 @@ import { dropEntry } from "./adopt.js";
 import { rateOf } from "./learn.js";
 import { createReplay, type Replayed } from "./replay.js";
 import type { ForecasterState } from "./state.js";
+import { publishStaleness, staleMsOf } from "./status.js";
 import { heirKeys, storedKeys } from "./stored-history.js";
 import { noteTotal, publishDay, publishTotal, restoreTotal } from "./total.js";
 
@@ -23,11 +24,11 @@ const maxReplayAttempts = 3;
 
 /** Processes a stream record now, or queues it if the work budget of this iteration is spent. */
 export function onSample(state: ForecasterState, record: LogRecord, context: Context): Effects {
-  const due = state.sampleQueue.offer(record);
+  const due = state.sampleQueue.offer(record, context.wallMs);
   return due === undefined ? none : readSample(state, due, context);
 }
 
-export function readSample(state: ForecasterState, { bytes }: LogRecord, { wallMs }: Context): Effects {
+export function readSample(state: ForecasterState, { bytes, timeMs }: LogRecord, { wallMs }: Context): Effects {
   const sample = decodeSample(bytes);
   if (!sample.ok) {
     state.counts.foreign++;
@@ -41,6 +42,13 @@ export function readSample(state: ForecasterState, { bytes }: LogRecord, { wallM
       correct(state, index, taken.slot);
       noteTotal(state, index, taken.slot);
     }
+    // The stream had the sample in time, but this forecaster was behind.
+    if (
+      taken.kind === "stray" &&
+      horizonNames[index] === "long" &&
+      timeMs < wallMs - (state.horizons[index]?.slotMs ?? 0)
+    )
+      state.total.hasMissed = true;
     if (index > 0 || taken.kind === "counted") continue;
     if (taken.kind === "duplicate") state.counts.duplicates++;
     else state.counts.strays++;
@@ -148,22 +156,30 @@ function tableOf(state: ForecasterState, key: SeriesKey): number | undefined {
   return state.tails[partitionOfFragment(fragment)]?.view.fragments.get(fragment)?.table;
 }
 
-/** Closes the slots that have ended, once all queued samples are processed. */
+/** Closes the slots whose samples have all been processed. Once it has caught up, it reads those that it has missed. */
 export function closeSlots(state: ForecasterState, context: Context): Effects {
   const { wallMs } = context;
   let [isNear, isFar] = [false, false];
-  if (!state.sampleQueue.isEmpty()) return none;
   for (const [index, aggregator] of state.aggregators.entries())
-    for (const slot of aggregator.close(wallMs)) {
+    for (const slot of aggregator.close(wallMs, state.sampleQueue.oldestMs())) {
       state.pendingWork.slots.push({ index, slot, entries: state.entries.values() });
       noteTotal(state, index, slot);
       if (horizonNames[index] === "short") noteLoads(state, slot);
+      if (horizonNames[index] === "short" && slot.heardMs.size > 0)
+        state.sampledUntilMs = (slot.slot + 1) * (state.horizons[index]?.slotMs ?? 0);
       isFar ||= horizonNames[index] === "long";
       isNear = true;
     }
   // Until the total has a history, announced load is added to the current load.
   const isTotalDue = isFar || (isNear && state.total.means.size === 0);
-  return [...(isNear ? publishDay(state, context) : none), ...(isTotalDue ? publishTotal(state, context) : none)];
+  const hasCaughtUp = isFar && state.total.hasMissed && staleMsOf(state, wallMs) === 0;
+  if (hasCaughtUp) state.total.hasMissed = false;
+  return [
+    ...(isNear ? publishDay(state, context) : none),
+    ...(isTotalDue ? publishTotal(state, context) : none),
+    ...(hasCaughtUp ? readPast(state, wallMs) : none),
+    ...publishStaleness(state, context),
+  ];
 }
 
 function noteLoads({ seen, declaredShares }: ForecasterState, { counts, heardMs }: Slot): void {

@@ -168,7 +168,7 @@ function onRecord(
   context: Context,
 ): Effects {
   state.isEnd = record.seq >= state.endSeq || pending === 0;
-  const due = state.sampleQueue.offer(record);
+  const due = state.sampleQueue.offer(record, context.wallMs);
   if (due !== undefined) read(state, due, context);
   return state.isEnd && state.sampleQueue.isEmpty() ? finish(state) : arm(state);
 }

@@ -95,7 +95,7 @@ function onMessage(state: State, message: WriterMessage, context: Context): Effe
     case "followed": {
       if (state.isEnd) return none;
       state.isEnd = message.record.seq >= state.endSeq || message.pending === 0;
-      const due = state.sampleQueue.offer(message.record);
+      const due = state.sampleQueue.offer(message.record, context.wallMs);
       return advance(state, due === undefined ? [] : [due], context);
     }
     case "followNews":

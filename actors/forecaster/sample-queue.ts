@@ -16,34 +16,37 @@ const cellsPerTurn = 600;
 
 export interface SampleQueue {
   /** Returns the record to process now: this one, none if it was queued, or the oldest if the queue is full. */
-  offer(record: LogRecord): LogRecord | undefined;
+  offer(record: LogRecord, wallMs: number): LogRecord | undefined;
   /** Resets the work budget and yields the queued records that fit within it. */
   due(): Iterable<LogRecord>;
   isEmpty(): boolean;
+  /** When the oldest queued record arrived. */
+  oldestMs(): number | undefined;
 }
 
 export function createSampleQueue(): SampleQueue {
-  const waiting = new Fifo<LogRecord>();
+  const waiting = new Fifo<{ readonly record: LogRecord; readonly wallMs: number }>();
   let left = cellsPerTurn;
 
   return {
-    offer(record) {
+    offer(record, wallMs) {
       if (waiting.length === 0 && left > 0) {
         left -= cellsIn(record);
         return record;
       }
-      waiting.push(record);
-      return waiting.length > limits.samplesQueued ? waiting.shift() : undefined;
+      waiting.push({ record, wallMs });
+      return waiting.length > limits.samplesQueued ? waiting.shift()?.record : undefined;
     },
     *due() {
       left = cellsPerTurn;
       while (left > 0) {
-        const record = waiting.shift();
+        const record = waiting.shift()?.record;
         if (record === undefined) return;
         left -= cellsIn(record);
         yield record;
       }
     },
     isEmpty: () => waiting.length === 0,
+    oldestMs: () => waiting.first?.wallMs,
   };
 }

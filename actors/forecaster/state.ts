@@ -144,6 +144,8 @@ export interface TotalMemory {
       }
     | undefined;
   said: TotalNews | undefined;
+  /** Samples have arrived too late for their slot, although the stream has them. */
+  hasMissed: boolean;
 }
 
 export interface ForecasterState {
@@ -157,6 +159,9 @@ export interface ForecasterState {
   aggregators: readonly LoadAggregator[];
   /** The latest time that the wall clock has shown. */
   latestWallMs: number;
+  /** The end of the last slot that had samples, or else the time of the first look; and the staleness last published. */
+  sampledUntilMs: number | undefined;
+  staleMs: number;
   readonly calendar: Calendar;
   /** The cluster's special days. */
   specialCalendar: CalendarIndex | undefined;

@@ -23,7 +23,7 @@ import { stateNews } from "./status.js";
 import { totalHistoryOf } from "./total-history.js";
 
 export function createTotal(): TotalMemory {
-  return { means: new Map(), nodes: new Map(), running: undefined, said: undefined };
+  return { means: new Map(), nodes: new Map(), running: undefined, said: undefined, hasMissed: false };
 }
 
 const long = horizonNames.indexOf("long");

@@ -1,6 +1,6 @@
 // Publishes a node's load samples: counts by fragment, group and kind, and its resource use.
 // - Intervals are numbered by the wall clock, and their duration is measured on the monotonic clock.
-// - Unstored samples are resent in the next interval. Beyond a bound, the oldest are dropped and counted.
+// - Unstored samples are resent, with back-off. Beyond a bound, the oldest are dropped and counted.
 
 import { limits } from "../../src/base/config/limits.js";
 import type { Context } from "../../src/base/kernel/context.js";
@@ -20,6 +20,9 @@ import { applyWork } from "../../src/prediction/load/work.js";
 
 export const sampleTimer = "sample";
 const askTimeoutMs = 2000;
+/** A sample that timed out may be stored all the same, so resending must not multiply the load of a slow stream. */
+const resentPerInterval = 2;
+const maxBackoffIntervals = 32;
 
 export interface Sampling {
   readonly counter: LoadCounter;
@@ -69,6 +72,8 @@ export function createSampling(
   let followerWork = 0;
   let lost = 0;
   let cpuUse = 0;
+  let isStoring = true;
+  const backoff = { intervals: 1, left: 1 };
 
   function send(body: unknown): Effect {
     const ticket = tickets.next();
@@ -80,6 +85,12 @@ export function createSampling(
     if (waiting.length <= limits.samplesWaiting) return;
     waiting.shift();
     lost++;
+  }
+  function resend(): Effects {
+    if (waiting.length === 0 || --backoff.left > 0) return none;
+    backoff.intervals = Math.min(maxBackoffIntervals, 2 * backoff.intervals);
+    backoff.left = backoff.intervals;
+    return waiting.splice(0, isStoring ? resentPerInterval : 1).map(send);
   }
   function begin({ nowMs, wallMs }: Context): void {
     interval = Math.floor(wallMs / config.intervalMs);
@@ -157,7 +168,7 @@ export function createSampling(
     tick(context, hasCopiedSince) {
       const now = Math.floor(context.wallMs / config.intervalMs);
       if (now === interval) return [arm(context)];
-      const again = waiting.splice(0).map(send);
+      const again = resend();
       const closed = close(context, hasCopiedSince?.(interval * config.intervalMs) === true);
       begin(context);
       return [...again, ...closed, arm(context)];
@@ -166,7 +177,9 @@ export function createSampling(
       const body = inFlight.get(ticket);
       if (body === undefined) return undefined;
       inFlight.delete(ticket);
-      if (!isStored(outcome)) keep(body);
+      isStoring = isStored(outcome);
+      if (isStoring) Object.assign(backoff, { intervals: 1, left: 1 });
+      else keep(body);
       return none;
     },
   };

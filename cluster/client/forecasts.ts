@@ -108,6 +108,8 @@ export interface ForecasterInfo {
   readonly foreign: number;
   readonly duplicates: number;
   readonly strays: number;
+  /** The age of its load history, if that is stale. */
+  readonly staleMs?: number | undefined;
 }
 
 export interface ForecastResult {

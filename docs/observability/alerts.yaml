@@ -130,6 +130,13 @@ groups:
         annotations:
           summary: "The p95 forecast of {{ $labels.table }} has a coverage of only {{ $value }}"
           action: "foreshard forecast {{ $labels.table }}"
+      - alert: ForeshardHistoryStale
+        expr: max by (forecaster) (foreshard_forecaster_stale_seconds) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The load history of {{ $labels.forecaster }} ended {{ $value }} s ago"
+          action: "foreshard doctor"
       - alert: ForeshardMoveStalled
         expr: max(foreshard_move_oldest_seconds) > 3600 and max(foreshard_move_bytes_per_second) == 0
         for: 15m

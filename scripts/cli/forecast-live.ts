@@ -13,6 +13,7 @@ import {
   learningMs,
   plannedColumn,
   plannerSentences,
+  staleText,
 } from "../../cluster/monitoring/messages/forecast.js";
 import { UsageError } from "./failure.js";
 import { note, write, writeJson, writeTable } from "./output.js";
@@ -55,11 +56,13 @@ export async function showForecast(target: string, options: LiveOptions): Promis
   if (options.json === true) return writeJson({ ...answer, planned: planned.map((load) => load ?? null) });
   const remarks = plan === undefined ? [] : plannerSentences(answer, plan, planned, group);
   const sentences = [...(answer.total.series === 0 ? [] : forecastSentences(answer)), ...remarks];
+  const stale = staleText(answer.forecasters);
+  if (stale !== undefined) await write(`This forecast is outdated: ${visible(stale)}. See foreshard doctor.\n`);
   for (const sentence of sentences) await write(`${visible(sentence)}\n`);
   if (answer.total.series === 0)
     return note("no forecast yet: there have been no requests, or no load samples have arrived");
   await write("\n");
-  await plot(answer);
+  await write(plotOf(answer));
   await steps(answer, planned);
   await series(answer);
   await records(answer);
@@ -83,19 +86,23 @@ const low = 0;
 const high = 6;
 
 /** Plots recent load, followed by the forecast median and 90 % interval. */
-async function plot({ total, stepMs, horizon, table }: ForecastResult): Promise<void> {
+export function plotOf({
+  total,
+  stepMs,
+  horizon,
+  table,
+}: Pick<ForecastResult, "total" | "stepMs" | "horizon" | "table">): string {
   const known = withoutGaps(total.recent);
   // asciichart cannot draw gaps, so each forecast line starts with the history, which is then drawn over it.
   const line = (level: number): number[] => [...known, ...total.steps.map((row) => row[level] ?? 0)];
-  const chart = asciichart.plot([line(low), line(high), line(median), known], {
+  const chart = asciichart.plot([line(low), line(high), line(median), ...(known.length > 0 ? [known] : [])], {
     height: plotRows,
     min: 0,
     ...(hasColour() ? { colors: [asciichart.blue, asciichart.blue, asciichart.green, asciichart.lightgray] } : {}),
     format: (value) => value.toFixed(1).padStart(9),
   });
-  await write(`${chart}\n`);
   const where = `${table}: ${known.length} past values, then ${total.steps.length} steps of ${stepMs / 1000} s (${horizon})`;
-  await write(`${where}: 5 %, 50 % and 95 % quantiles of queries per second\n\n`);
+  return `${chart}\n${where}: 5 %, 50 % and 95 % quantiles of queries per second\n\n`;
 }
 
 /** Drops leading gaps and fills later ones with the previous value. */

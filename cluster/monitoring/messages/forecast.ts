@@ -6,7 +6,7 @@ import { horizonSteps } from "../../../src/prediction/forecast/horizons.js";
 import { peakTenantText } from "../../../src/prediction/forecast/peak-tenant.js";
 import { everyGroup } from "../../../src/prediction/forecast/profile.js";
 import { highIndex, lowIndex, medianIndex } from "../../../src/prediction/forecast/quantiles.js";
-import type { ForecastResult } from "../../client/forecasts.js";
+import type { ForecasterInfo, ForecastResult } from "../../client/forecasts.js";
 import type { PlanInfo } from "../../client/index.js";
 import { eventSentences, timeOfDay } from "./plan.js";
 
@@ -33,6 +33,12 @@ export function learningText(
   if (total === undefined) return "The forecast of the next hours begins after the first hour of load.";
   const leftMs = learningMs(total.record.matured, total.slotMs);
   return leftMs === 0 ? "" : `The forecast is still learning: it will be reliable in about ${formatDuration(leftMs)}.`;
+}
+
+/** Undefined unless the history of a forecaster is stale. */
+export function staleText(forecasters: readonly ForecasterInfo[]): string | undefined {
+  const ages = forecasters.flatMap(({ id, staleMs }) => (staleMs ? `${formatDuration(staleMs)} on ${id}` : []));
+  return ages.length === 0 ? undefined : `the load history is stale, by ${ages.join(" and ")}`;
 }
 
 export function forecastSentences({ table, total, stepMs, series, peakTenant }: ForecastResult): string[] {

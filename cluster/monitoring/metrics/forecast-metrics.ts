@@ -43,6 +43,7 @@ export function forecastMetrics({ gauge, counter }: MetricSet, monitor: ClusterM
   const rebuilding = gauge("foreshard_forecaster_rebuilding", "Series being rebuilt from history", ["forecaster"]);
   const waiting = gauge("foreshard_forecaster_fits_waiting", "Series waiting for a fit", ["forecaster"]);
   const waited = gauge("foreshard_forecaster_fit_wait_seconds", "Longest wait for a fit", ["forecaster"]);
+  const stale = gauge("foreshard_forecaster_stale_seconds", "Age of a stale load history, or 0", ["forecaster"]);
   const failed = counter("foreshard_forecaster_fits_failed_total", "Failed fits", ["forecaster"]);
   const foreign = counter("foreshard_forecaster_foreign_total", "Unreadable messages among samples", ["forecaster"]);
 
@@ -81,6 +82,7 @@ export function forecastMetrics({ gauge, counter }: MetricSet, monitor: ClusterM
       rebuilding(state.rebuilding, labels);
       waiting(state.fitsWaiting, labels);
       waited(state.fitWaitMs / 1000, labels);
+      stale((state.staleMs ?? 0) / 1000, labels);
       failed(state.fitsFailed, labels);
       foreign(state.foreign, labels);
     }

@@ -158,6 +158,7 @@ const forecasterSchema = z.object({
   foreign: count,
   duplicates: count,
   strays: count,
+  staleMs: z.number().min(0).optional(),
 });
 const curvePart = listed({ fragment: count, curve: count, share: z.number().min(0).max(1) });
 const loadCurves = listed({

@@ -76,6 +76,8 @@ export interface ForecasterState {
   readonly foreign: number;
   readonly duplicates: number;
   readonly strays: number;
+  /** The age of the load history, if it is stale. */
+  readonly staleMs?: number | undefined;
 }
 
 /** The status of a forecaster that has nothing to report. */

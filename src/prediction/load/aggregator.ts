@@ -39,8 +39,11 @@ export type Taken =
 
 export interface LoadAggregator {
   take(sample: Sample): Taken;
-  /** Returns the slots that have ended by `wallMs`, in order and once each. Empty slots are omitted. */
-  close(wallMs: number): Slot[];
+  /**
+   * Returns the slots that have ended, in order and once each. Empty slots are omitted. `readMs` is the time up to which
+   * the samples that have arrived were taken.
+   */
+  close(wallMs: number, readMs?: number): Slot[];
 }
 
 interface Draft {
@@ -119,9 +122,9 @@ export function createLoadAggregator(slotMs: number, waitMs: number): LoadAggreg
       }
       return slot < closedBefore ? { kind: "late", slot: draft } : { kind: "counted" };
     },
-    close(wallMs) {
+    close(wallMs, readMs = wallMs) {
       lastSlot = Math.floor(wallMs / slotMs);
-      const over = Math.floor((wallMs - waitMs) / slotMs);
+      const over = Math.floor((Math.min(wallMs, readMs) - waitMs) / slotMs);
       if (over <= closedBefore) return [];
       const closed = [...slots.values()]
         .filter(({ slot }) => slot >= closedBefore && slot < over)

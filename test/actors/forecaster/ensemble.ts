@@ -336,6 +336,7 @@ export interface Answer {
     readonly duplicates: number;
     readonly strays: number;
     readonly fitsFailed: number;
+    readonly staleMs?: number;
   }[];
 }
 

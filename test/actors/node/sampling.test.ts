@@ -84,7 +84,7 @@ describe("sampling on a node", () => {
     strictEqual(capacity.power.qps, 2);
   });
 
-  it("resends undelivered samples from a bounded buffer and reports how many were dropped", () => {
+  it("resends undelivered samples with back-off from a bounded buffer, and reports how many were dropped", () => {
     const sampling = createSampling(config, countingTickets());
     sampling.start(at(0));
     const [lost] = asks(sampling.tick(at(1000)));
@@ -98,16 +98,22 @@ describe("sampling on a node", () => {
     strictEqual(sampling.answered(999_999, { kind: "timeout" }), undefined);
     const unreachable = createSampling(config, countingTickets());
     unreachable.start(at(0));
-    let most = 0;
+    const resentAt: number[] = [];
     let dropped = 0;
     for (let second = 1; second < limits.samplesWaiting * 2; second++) {
       const effects = unreachable.tick(at(second * 1000));
-      most = Math.max(most, asks(effects).length);
+      for (const _ of asks(effects).slice(1)) resentAt.push(second);
       dropped += samplesIn(effects).at(-1)?.load.lostSamples ?? 0;
       for (const { ticket } of asks(effects)) unreachable.answered(ticket, { kind: "nobody" });
     }
-    strictEqual(most, limits.samplesWaiting + 1);
+    deepStrictEqual(resentAt, [2, 4, 8, 16, 32, 64, 96]);
     ok(dropped > 0);
+    const sent = Array.from({ length: 40 }, (_, after) => {
+      const told = asks(unreachable.tick(at((200 + after) * 1000)));
+      for (const { ticket } of told) unreachable.answered(ticket, { kind: "answer", body: { seq: 1 } });
+      return told.length;
+    });
+    deepStrictEqual([Math.max(...sent), sent.reduce((sum, count) => sum + count)], [3, 40 + limits.samplesWaiting]);
   });
 
   it("treats a sample as stored only if the reply has a sequence number", () => {
