@@ -8,7 +8,7 @@ import { planRound } from "../../src/control/plan/plan.js";
 import { stepsAt } from "../leader/planner/load-forecast.js";
 import type { Demand } from "./demand.js";
 import { createForecastSource, earlierSlots } from "./forecast-source.js";
-import { mixLoads, mixOf } from "./mix.js";
+import { mixLoads, mixOf, rateOf } from "./mix.js";
 import { simulateQueue } from "./queue.js";
 import type { RecordedForecasts } from "./recorded-forecasts.js";
 import { createScore, type Outcome } from "./score.js";
@@ -42,7 +42,8 @@ export function runBacktest(life: BacktestOptions): Outcome {
   const { maxViolations = Number.POSITIVE_INFINITY } = life;
   const names = nodeNames(shape);
   const simulated = createSimulatedCluster(demand, shape, policy, hash);
-  const forecastSource = createForecastSource(demand, recordedForecasts, mixOf(demand.parts));
+  const whole = mixOf(demand.parts);
+  const forecastSource = createForecastSource(demand, recordedForecasts, whole);
   const followerShare = followerShareOf(shape, policy);
   const laneRates = new Float64Array(demand.lanes.length);
   const nodeRatesOf = createNodeRates(simulated, demand, names, followerShare, shape.spreadShare);
@@ -65,6 +66,7 @@ export function runBacktest(life: BacktestOptions): Outcome {
       nodes: passed,
       moving: simulated.moves().length,
       nodesInUse: simulated.inUse().size,
+      queries: rateOf(whole, laneRates),
       forecast: forecastSource.total(nowMs),
     });
   }

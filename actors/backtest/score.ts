@@ -15,6 +15,8 @@ export interface WindowState {
   readonly nodes: readonly (QueueResult & { readonly rate: number })[];
   readonly moving: number;
   readonly nodesInUse: number;
+  /** Like the forecast, and unlike the nodes' rates, this leaves out the work of followers. */
+  readonly queries: number;
   readonly forecast: ForecastInterval | undefined;
 }
 
@@ -86,7 +88,7 @@ export function createScore(
   }
 
   return {
-    note({ atMs, nodes, moving, nodesInUse, forecast }) {
+    note({ atMs, nodes, moving, nodesInUse, queries, forecast }) {
       const load = nodes.reduce((sum, { rate }) => sum + rate, 0);
       const lost = nodes.reduce((sum, node) => sum + node.refused, 0);
       const p99Ms = Math.max(0, ...nodes.filter(({ rate }) => rate > minRequestShare * load).map((node) => node.p99Ms));
@@ -97,7 +99,7 @@ export function createScore(
       if (isViolation) violations++;
       if (isViolation && atMs < dayMs) firstDayViolations++;
       nodeWindows += nodesInUse;
-      course.load[windows] = load;
+      course.load[windows] = queries;
       course.p99Ms[windows] = p99Ms;
       course.fullest[windows] = Math.max(0, ...nodes.map(({ rate }) => rate / capacityQps));
       course.moving[windows] = moving;

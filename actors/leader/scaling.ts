@@ -10,6 +10,7 @@ import { none } from "../../src/base/kernel/effect.js";
 import { subjects } from "../../src/base/names/subjects.js";
 import type { LedgerEvent } from "../../src/control/ledger/event.js";
 import type { ClusterView, NodeView } from "../../src/control/ledger/view.js";
+import { endOf } from "../../src/prediction/scaling/history-feed.js";
 import { activeNodes, type ScaledNode } from "../../src/prediction/scaling/nodes.js";
 import { figuresOf, nextScalingStep, type ScalingOrder } from "../../src/prediction/scaling/order.js";
 import { scalingStatusText, scalingWarnings } from "../../src/prediction/scaling/status-text.js";
@@ -48,10 +49,38 @@ export function scaleNodes(state: LeaderState, draft: Draft, context: Context): 
   // Without autoscaling, the decision serves only as advice.
   if (policy.scaling === undefined) return;
   const step = nextScalingStep(before, wanted, nodes, context.wallMs, lateMs(state, scaling, before));
+  timeResize(state, draft.view, step.order, nodes, context);
   for (const node of step.undrain) draft.emit({ kind: "nodeDraining", node, draining: false, by: scalerName });
   for (const node of step.drain) draft.emit({ kind: "nodeDraining", node, draining: true, by: scalerName });
   for (const node of step.remove) if (!isAbsent(draft.view.nodes.get(node))) draft.emit({ kind: "nodeRemoved", node });
   if (!isSame(step.order, draft.view.scaling)) draft.emit({ kind: "nodeTargetChanged", target: step.order });
+}
+
+/** A plan begins where the history ends, so the time until the leader has acted on it is part of a scale-out. */
+function timeResize(
+  { scaling: memory, moves }: LeaderState,
+  view: ClusterView,
+  order: ScalingOrder,
+  nodes: readonly ScaledNode[],
+  { nowMs, wallMs }: Context,
+): void {
+  const { history } = memory.total ?? {};
+  const ageMs = history === undefined ? 0 : wallMs - endOf(history) * history.slotMs;
+  const staying = activeNodes(nodes);
+  const isMoving = [...view.moves.values()].some(
+    ({ cause, strategy }) => cause === "join" || cause === "drain" || strategy === "leader-only",
+  );
+  memory.resizes.observe(nowMs, {
+    nodes: order.nodes,
+    lagMs: order.nodes > staying.length && ageMs < (history?.slotMs ?? 0) ? Math.max(0, ageMs) : 0,
+    isBusy:
+      isMoving ||
+      staying.length !== order.nodes ||
+      staying.some(({ copies }) => copies === 0) ||
+      figuresOf(order, nodes).emptying.length > 0 ||
+      [...moves.warming.values()].some(({ isDone }) => !isDone),
+    isNodeDown: nodes.some(({ state, copies }) => state !== "up" && copies > 0),
+  });
 }
 
 /** Autoscaling is off, so the drains that it started are cancelled. */

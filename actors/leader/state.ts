@@ -125,6 +125,8 @@ export interface LeaderState {
   repairAtMs: number;
   /** When the sizes of tables are next compared with their history. */
   sizesAtMs?: number;
+  /** The sizes of all tables at the last two multiples of `latelyMs`, the older first. */
+  lateSizes?: readonly { readonly atMs: number; readonly bytes: ReadonlyMap<number, number> }[];
   /** When the last snapshot was begun. */
   snapshotAtMs: number;
   /** When this member last appended a ledger record. */

@@ -1,7 +1,7 @@
 // Starts and stops nodes on this machine to match the node count that the leader or an operator requests.
 // - Only a node that has been released is stopped. Its folder is parked only after the cluster has removed the
 //   node; if the release was revoked meanwhile, the node is restarted.
-// - New nodes take the lowest free numbers.
+// - New nodes take the lowest free numbers, and start together.
 
 import * as z from "zod";
 import type { Result } from "../../src/base/kernel/fault.js";
@@ -17,8 +17,8 @@ export interface OwnNodes {
   startAgain(id: string): Promise<Result<void>>;
   /** Removes a node and parks its folder. */
   forget(id: string): Promise<void>;
-  /** The cluster's node list; undefined if there is no reply. */
-  known(): Promise<unknown>;
+  /** The cluster's node list, after this node has stopped; undefined if there is no reply. */
+  known(stopped: string): Promise<unknown>;
   notice(text: string): void;
   note(op: string, node: string, why: string): void;
 }
@@ -41,7 +41,7 @@ export function scaleOwnNodes(own: OwnNodes, pauseMs = removalPollMs): OwnScaler
 
   async function waitForRemoval(id: string, stop: AbortSignal): Promise<boolean> {
     for (let tries = 0; tries < removalPolls && !stop.aborted; tries++) {
-      const answer = nodesAnswer.safeParse(await own.known());
+      const answer = nodesAnswer.safeParse(await own.known(id));
       if (answer.success && !answer.data.nodes.some((node) => node.id === id)) return true;
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
@@ -63,24 +63,26 @@ export function scaleOwnNodes(own: OwnNodes, pauseMs = removalPollMs): OwnScaler
   async function start({ why }: Target): Promise<boolean> {
     const started = await own.start();
     if (started.ok) {
-      failures = 0;
       own.note("startNode", started.value, why);
       own.notice(`${started.value} was started: ${why}`);
       return true;
     }
-    skipped = Math.min(maxSkippedPolls, 2 ** failures++);
     own.notice(`an additional node failed to start: ${started.fault.message}; retrying`);
     return false;
   }
 
   return {
     async follow(figures, stop) {
-      for (const id of figures.release) if (own.ids().includes(id)) await end(id, figures, stop);
+      await Promise.all(figures.release.flatMap((id) => (own.ids().includes(id) ? end(id, figures, stop) : [])));
       if (skipped > 0) {
         skipped--;
         return;
       }
-      for (let more = figures.running - own.ids().length; more > 0; more--) if (!(await start(figures))) return;
+      // After a failure, one node shows whether starts work again.
+      const length = Math.min(figures.running - own.ids().length, failures > 0 ? 1 : Number.POSITIVE_INFINITY);
+      const started = await Promise.all(Array.from({ length }, () => start(figures)));
+      if (started.includes(false)) skipped = Math.min(maxSkippedPolls, 2 ** failures++);
+      else if (started.length > 0) failures = 0;
     },
   };
 }

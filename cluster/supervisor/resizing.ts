@@ -33,16 +33,11 @@ export class Resizing {
   ) {
     this.incidents = new IncidentReporter(ports.inbox);
     const own = ownNodes({ ...ports, incidents: this.incidents });
-    let stopped = "";
     this.scaler = scaleOwnNodes({
       ...own,
       ids: () => this.running(),
-      leave(id) {
-        stopped = id;
-        return own.leave(id);
-      },
       // The leader removes only the nodes that autoscaling has drained.
-      known: () => askCluster(ports.inbox, "removeNode", { node: stopped }, callMs).then(own.known),
+      known: (node) => askCluster(ports.inbox, "removeNode", { node }, callMs).then(() => own.known(node)),
     });
   }
 

@@ -173,17 +173,20 @@ export function ownNodes(ports: Parts): OwnNodes {
   const { options, ground, supervisor, inbox, notice } = ports;
   const { path } = ground.dataDir;
   let noted = 0;
+  /** The supervisor lists a node only once its folder is ready. */
+  const starting = new Set<string>();
   return {
     // A permanently failed node is not counted, so that it gets replaced.
     ids: () => nodesOf(supervisor, ({ isGivenUp }) => !isGivenUp),
     async start() {
-      const taken = new Set(nodesOf(supervisor));
+      const taken = new Set([...nodesOf(supervisor), ...starting]);
       const index = Array.from({ length: maxLocalNodes }, (_, at) => at).find(
         (at) => !taken.has(idOf(options, "node", at)),
       );
       if (index === undefined) return fail("NOT_POSSIBLE", `at most ${maxLocalNodes} nodes can run on one machine`);
       const plan = planOf(options, ground, "node", index);
-      const started = await addNode(ports, plan);
+      starting.add(plan.id);
+      const started = await addNode(ports, plan).finally(() => starting.delete(plan.id));
       return started.ok ? { ok: true, value: plan.id } : started;
     },
     leave: (id) => supervisor.leave(id),

@@ -45,12 +45,13 @@ export function placementNotes({ outcomes, peak }: Comparison): string[] {
   const [reactive, predictive, oracle] = [by.get("reactive"), by.get("predictive"), by.get("oracle")];
   if (predictive === undefined) return [];
   const notes: string[] = [];
-  const fewer = (one: number, other: number): string =>
-    other === 0 ? "-" : `${((1 - one / other) * 100).toFixed(1)} %`;
-  if (reactive !== undefined)
+  if (reactive !== undefined) {
+    const both = (of: (outcome: Outcome) => number): string =>
+      `${of(predictive).toFixed(0)} against ${of(reactive).toFixed(0)}`;
     notes.push(
-      `predictive against reactive: ${fewer(predictive.violations, reactive.violations)} fewer violations; after the first day ${fewer(laterOf(predictive), laterOf(reactive))} fewer (${laterOf(predictive)} against ${laterOf(reactive)})`,
+      `predictive against reactive: ${both(({ bytes }) => bytes / gib)} GiB moved, and ${both(({ violations }) => violations)} violations; after the first day ${both(laterOf)}`,
     );
+  }
   if (oracle !== undefined) {
     const times =
       oracle.violations === 0 ? "" : `, ${(predictive.violations / oracle.violations).toFixed(2)} times as many`;

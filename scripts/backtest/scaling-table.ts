@@ -2,7 +2,7 @@
 
 import { hourMs, type NodeRun, type Scenario } from "../../actors/backtest/nodes/model.js";
 import { percent } from "../../actors/backtest/nodes/recommendation.js";
-import type { Tuned } from "../../actors/backtest/nodes/rivals.js";
+import { reactiveFullShare, type Tuned } from "../../actors/backtest/nodes/rivals.js";
 import { type Frontiers, overloadShareOf, type Study } from "../../actors/backtest/nodes/study.js";
 import { formatDuration } from "../../src/base/text/duration.js";
 import { dayMs } from "../../src/base/text/time-zone.js";
@@ -46,7 +46,7 @@ export function scalingRowsOf(study: Study, storedBytes: number, fullShare: numb
   return [
     row("static", "cheapest fixed", study.fixed),
     row(`reactive at ${targetOf(reactive, fullShare)}`, `Kubernetes at ${targetOf(reactive, fullShare)}`, reactive.run),
-    row(`reactive at ${targetOf(kubernetes, fullShare)}, tuned`, "Kubernetes, tuned", kubernetes.run),
+    row(`reactive at ${targetOf(kubernetes, rivalShareOf(fullShare))}, tuned`, "Kubernetes, tuned", kubernetes.run),
     row("timetable", "timetable, tuned", study.timetable.run),
     row("predictive", "predictive", study.predictive),
     row("oracle", "optimum", study.optimum),
@@ -57,6 +57,10 @@ export function scalingRowsOf(study: Study, storedBytes: number, fullShare: numb
 /** As a share of the whole capacity, of which the study knows only `fullShare`. */
 function targetOf({ target }: Tuned, fullShare: number): string {
   return `${Math.round(100 * target * fullShare)} %`;
+}
+
+function rivalShareOf(fullShare: number): number {
+  return Math.max(fullShare, reactiveFullShare);
 }
 
 function byHourOf({ nodes }: NodeRun, { stepMs, learningSteps }: Scenario): number[] {
@@ -95,7 +99,7 @@ export function scalingNotes({ scenario, kubernetes, timetable }: Study, fullSha
   return [
     `${days(load.length - learningSteps)} days are scored, after ${days(learningSteps)} days of learning, with an overload budget of ${percent(budget)} and the load spread evenly`,
     `adding a node takes ${formatDuration(resize.startMs + resize.moveMs)}${first} and removing one ${formatDuration(resize.moveMs)}; meanwhile it is billed, and copies take ${percent(resize.copyShare)} of the capacity`,
-    `Kubernetes, tuned in hindsight: target ${targetOf(kubernetes, fullShare)}, ${kubernetes.variant.settings}`,
+    `Kubernetes, tuned in hindsight: target ${targetOf(kubernetes, rivalShareOf(fullShare))}, ${kubernetes.variant.settings}; it decides every minute, on interpolated load, and is overloaded only above ${percent(rivalShareOf(fullShare))}`,
     `timetable, tuned in hindsight: target ${targetOf(timetable, fullShare)}, ${timetable.variant.settings}`,
     ...(full < 0 ? [] : [`the disks of ${initialNodes} nodes are full after ${days(full)} days`]),
   ];

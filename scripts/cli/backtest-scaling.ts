@@ -23,8 +23,8 @@ export interface Subject {
   /** The usable share of that capacity. The rest absorbs imbalance and short peaks. */
   readonly fullShare: number;
   readonly unknownShare: number;
-  /** The name of a series that looks like a cumulative counter instead of a load. */
-  readonly counter?: string | undefined;
+  /** Why the input does not look like a load, and the remedy. */
+  readonly doubt?: string | undefined;
   readonly calendar: SpecialCalendar | undefined;
   readonly nodes: number;
   readonly replicas: number;
@@ -51,7 +51,7 @@ export function scalingSetupOf(subject: Subject, flags: Flags): ScalingSetup {
   const least = Math.max(Math.min(replicas, nodes), given.leastNodes ?? scaling?.leastNodes ?? 1);
   const stored = storedOf(subject, flags);
   const unbounded: Scenario = {
-    ...{ load, startMs, least, most: maxNodes, initialNodes: nodes, stepMs: defaultStepMs },
+    ...{ load, fullShare, startMs, least, most: maxNodes, initialNodes: nodes, stepMs: defaultStepMs },
     learningSteps: learningStepsOf(load.length, defaultStepMs),
     budget: given.overloadBudget ?? scaling?.overloadBudget ?? defaultOverloadBudget,
     resize: resizeOf(subject, flags),

@@ -46,6 +46,7 @@ const defaultFragments = 48;
 /** Moves take minutes, so shorter sampling intervals only slow the run down. Short traces are the exception. */
 const defaultIntervalMs = 300_000;
 const shortIntervalMs = 60_000;
+const maxIntervalMs = 3_600_000;
 const shortTraceMs = 2 * dayMs;
 /**
  * A copy takes ten minutes at the default sizes, so planning every five minutes is almost as prompt as every minute.
@@ -101,7 +102,7 @@ function settingOf(flags: Flags, demand: Demand, shape: RunShape): string {
   ].join("; ");
 }
 
-interface Recorded extends Pick<Subject, "startMs" | "unknownShare" | "counter" | "calendar" | "notes"> {
+interface Recorded extends Pick<Subject, "startMs" | "unknownShare" | "doubt" | "calendar" | "notes"> {
   readonly recorded: readonly Series[];
   readonly demandShape: DemandOptions;
 }
@@ -141,10 +142,21 @@ async function recordedOf(paths: string, flags: Flags): Promise<Recorded> {
     demandShape,
     startMs,
     unknownShare,
-    counter: pieces.find(({ samples }) => isCounter(samples))?.name,
+    doubt: doubtOf(pieces, intervalMs),
     calendar,
     notes: [...notes, ...more.filter((text) => text !== false)],
   };
+}
+
+function doubtOf(pieces: readonly RecordedSeries[], intervalMs: number): string | undefined {
+  const counter = pieces.find(({ samples }) => isCounter(samples));
+  if (counter !== undefined)
+    return `the series ${JSON.stringify(counter.name)} never decreases, so it looks like a cumulative counter instead of a load. Export its rate, such as rate(requests_total[5m])`;
+  if (pieces.every(({ samples: { values } }) => values.every((value) => value === values[0])))
+    return "the values never change, so they look like a setting or a limit instead of a load. Export the rate of requests";
+  return intervalMs > maxIntervalMs
+    ? `samples of ${formatDuration(intervalMs)} hide the peaks of a day. Export five-minute samples, or at most hourly ones`
+    : undefined;
 }
 
 function demandShapeOf(chosen: readonly RecordedSeries[], flags: Flags): DemandOptions {

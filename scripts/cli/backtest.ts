@@ -35,10 +35,10 @@ async function backtest(flags: Flags): Promise<void> {
   const names = policiesOf(flags);
   const { subject, trial } = await inputOf(flags);
   const { scenario, targetShare, notes: setupNotes } = scalingSetupOf(subject, flags);
-  const predictive: ScalerFactory = (conditions) => predictiveScaler(conditions, subject.calendar);
+  const predictive: ScalerFactory = (conditions, options) =>
+    predictiveScaler(conditions, { ...options, calendar: subject.calendar });
   const result = study(scenario, predictive, targetShare);
-  const recommendation =
-    subject.counter === undefined ? recommend(result, subject.unknownShare) : noRecommendation(subject);
+  const recommendation = subject.doubt === undefined ? recommend(result, subject) : noRecommendation(subject);
   const scaling = scalingRowsOf(result, subject.bytes, subject.fullShare);
   const counts: PlotPage = {
     title: "Backtest",
@@ -59,8 +59,8 @@ async function backtest(flags: Flags): Promise<void> {
   await writeJson({ recommendation, setting: subject.setting, policies, notes, scaling });
 }
 
-function noRecommendation({ counter, nodes }: Subject): Recommendation {
-  const text = `No recommendation: the series ${JSON.stringify(counter)} never decreases, so it looks like a cumulative counter instead of a load. Export its rate, such as rate(requests_total[5m]).`;
+function noRecommendation({ doubt, nodes }: Subject): Recommendation {
+  const text = `No recommendation: ${doubt}.`;
   return { kind: "undecided", minNodes: nodes, maxNodes: nodes, text };
 }
 

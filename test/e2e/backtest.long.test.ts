@@ -49,6 +49,14 @@ describe("foreshard backtest", function () {
     assert.match(recommendation.text, /^No recommendation.* "total" .* its rate/);
   });
 
+  it("recommends nothing for constant values or samples two hours apart", async () => {
+    const rows = (seconds: number, value: (at: number) => number): string =>
+      Array.from({ length: 40 }, (_, at) => `${1_780_000_000 + seconds * at},total,${value(at)}\n`).join("");
+    assert.match((await backtest([rows(300, () => 500)])).recommendation.text, /^No recommendation.* never change/);
+    const coarse = await backtest([rows(7200, (at) => 500 + 100 * (at % 7))]);
+    assert.match(coarse.recommendation.text, /^No recommendation.* hide the peaks/);
+  });
+
   it("recommends scaling for a daily load in two overlapping files, and plots every rival", async () => {
     const report = join(folder, "report.html");
     const { recommendation, scaling } = await backtest(

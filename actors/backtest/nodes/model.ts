@@ -26,6 +26,8 @@ export interface Scenario extends Conditions {
   readonly stored?: Float64Array | undefined;
   /** The nodes that this data needs, with reserves. */
   readonly storageNodes?: Float64Array | undefined;
+  /** The share of a node's whole capacity that is usable. Default: all. */
+  readonly fullShare?: number;
   readonly initialNodes: number;
   /** The steps before this one are not scored. */
   readonly learningSteps: number;

@@ -7,9 +7,15 @@ import { SpecialTotal } from "../../../src/prediction/forecast/total-history.js"
 import { ScalingController } from "../../../src/prediction/scaling/controller.js";
 import type { Conditions, Scaler } from "./model.js";
 
+export interface ScalerOptions {
+  readonly calendar?: SpecialCalendar | undefined;
+  /** Holds the size that the controller would choose if scaling never paid. */
+  readonly isFixed?: boolean;
+}
+
 export function predictiveScaler(
   { stepMs, startMs, least, most, budget, resize }: Conditions,
-  calendar?: SpecialCalendar,
+  { calendar, isFixed }: ScalerOptions = {},
 ): Scaler {
   const controller = new ScalingController(stepMs);
   const conditions = { ...resize, nodeLoad: 1, least, most, overloadBudget: budget };
@@ -18,7 +24,13 @@ export function predictiveScaler(
   return ({ load, ordered: present, serving, isResizing, storageNodes }) => {
     controller.observe(load, special?.take(load));
     floors.fill(storageNodes);
-    return controller.decide(conditions, { present, serving, isResizing, floors, expected: special?.expected() })
-      .wanted;
+    return controller.decide(conditions, {
+      present,
+      serving,
+      isResizing,
+      floors,
+      isFixed,
+      expected: special?.expected(),
+    }).wanted;
   };
 }

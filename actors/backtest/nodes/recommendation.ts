@@ -1,10 +1,12 @@
 // Derives one recommendation from a study.
 // - A history that is too short or incomplete never leads to fewer nodes, or to scaling.
-// - The rivals are never recommended, because their settings were chosen in hindsight.
+// - The rivals are never recommended, because their settings were chosen in hindsight. It says when one would do.
 
 import { dayMs } from "../../../src/base/text/time-zone.js";
+import { sizeText } from "../../../src/control/storage/texts.js";
+import { keepsBudget, minSaving } from "../../../src/prediction/scaling/usage.js";
 import { cheapestFixedSize, fixedRun } from "./hindsight.js";
-import { allowedViolations } from "./model.js";
+import { allowedViolations, type NodeRun } from "./model.js";
 import { minDays, overloadShareOf, type Study } from "./study.js";
 
 export interface Recommendation {
@@ -15,17 +17,17 @@ export interface Recommendation {
   readonly text: string;
 }
 
-/** A smaller saving is within the error of the model. */
-const minSaving = 0.05;
-/** A few weeks contain only a few overloaded steps, so their number may exceed the budget by this factor. */
-const budgetTolerance = 2;
 const maxUnknownShare = 0.1;
 
-/** `unknownShare` is the share of the load that was not recorded. */
+type Rivals = Readonly<Record<"timetable" | "kubernetes", { readonly run: NodeRun }>>;
+type Results = Pick<Study, "scenario" | "fixedNodes" | "fixed" | "predictive" | "held"> & Rivals;
+
+/** `unknownShare` is the share of the load that was not recorded, and `bytes` the size of all replicas. */
 export function recommend(
-  { scenario, fixedNodes, fixed, predictive }: Pick<Study, "scenario" | "fixedNodes" | "fixed" | "predictive">,
-  unknownShare: number,
+  results: Results,
+  { unknownShare, bytes }: { readonly unknownShare: number; readonly bytes: number },
 ): Recommendation {
+  const { scenario, fixedNodes, fixed, predictive, held } = results;
   const { initialNodes, least, most, budget, load, stepMs } = scenario;
   const hold = (kind: Recommendation["kind"], nodes: number, why: string): Recommendation => {
     const advice =
@@ -40,17 +42,44 @@ export function recommend(
   const overloaded = `overloaded ${percent(overload)} of the time, against a budget of ${percent(budget)}`;
   const rival = fixedRun(scenario, cheapestFixedSize(scenario, predictive.violations));
   const saving = 1 - predictive.nodeHours / Math.min(fixed.nodeHours, rival.nodeHours);
-  if (saving >= minSaving && overload <= budgetTolerance * budget) {
-    const saved = percent(1 - predictive.nodeHours / fixed.nodeHours);
-    const text = `Scale predictively between ${least} and ${most} nodes: that took ${saved} fewer node-hours than a fixed cluster of ${fixedNodes}, and was ${overloaded}.`;
+  const best = bestRivalOf(results);
+  if (saving >= minSaving && keepsBudget(overload, overloadShareOf(held), budget)) {
+    const againstFixed = `${compared(predictive, fixed)} than a fixed cluster of ${fixedNodes}`;
+    const isClose = best !== undefined && predictive.nodeHours > (1 - minSaving) * best.run.nodeHours;
+    const took =
+      best === undefined
+        ? `that took ${againstFixed}, which was the best alternative`
+        : `that took ${compared(predictive, best.run)} than the best alternative, ${best.name}, and ${againstFixed}`;
+    const text = [
+      `Scale predictively between ${least} and ${most} nodes: ${took}.`,
+      ...(isClose ? [`So ${best.name} would do, if you can tune it as well as hindsight did.`] : []),
+      `Prediction was ${overloaded}, and moved ${sizeText(predictive.copiedShare * bytes)}.`,
+    ].join(" ");
     return { kind: "predictive", minNodes: least, maxNodes: most, text };
   }
   // A smaller cluster must also hold the peaks of the learning period.
   const whole = { ...scenario, learningSteps: 0 };
   const nodes = Math.max(fixedNodes, Math.min(initialNodes, cheapestFixedSize(whole, allowedViolations(whole))));
-  if (saving >= minSaving) return hold("fixed", nodes, `predictive scaling was ${overloaded}`);
   const result = saving > 0 ? `saved only ${percent(saving)}` : "saved nothing";
-  return hold("fixed", nodes, `predictive scaling ${result} against the cheapest fixed cluster`);
+  const why = saving >= minSaving ? `was ${overloaded}` : `${result} against the cheapest fixed cluster`;
+  const other = best === undefined ? "" : `; tuned in hindsight, ${best.name} took ${compared(best.run, fixed)}`;
+  return hold("fixed", nodes, `predictive scaling ${why}${other}`);
+}
+
+/** The cheaper rival, if it kept the budget and clearly beat the fixed cluster. */
+function bestRivalOf({ scenario, fixed, timetable, kubernetes }: Results) {
+  return [
+    { name: "plain reacting", run: kubernetes.run },
+    { name: "a timetable", run: timetable.run },
+  ]
+    .filter(({ run }) => run.violations <= allowedViolations(scenario))
+    .filter(({ run }) => run.nodeHours <= (1 - minSaving) * fixed.nodeHours)
+    .sort((one, other) => one.run.nodeHours - other.run.nodeHours)[0];
+}
+
+function compared({ nodeHours }: NodeRun, other: NodeRun): string {
+  const share = nodeHours / other.nodeHours - 1;
+  return `${percent(Math.abs(share))} ${share > 0 ? "more" : "fewer"} node-hours`;
 }
 
 function doubtOf(days: number, unknownShare: number): string | undefined {

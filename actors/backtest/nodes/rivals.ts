@@ -1,5 +1,6 @@
 // The policies that predictive scaling is compared with: the Kubernetes autoscaler's algorithm and a weekly timetable.
 // - Their decisions use past load only, but their settings are tuned in hindsight, which favors them.
+// - The tuned reactive rival also decides every minute, on interpolated load, and may fill its nodes further.
 
 import { formatDuration } from "../../../src/base/text/duration.js";
 import { dayMs } from "../../../src/base/text/time-zone.js";
@@ -22,6 +23,13 @@ export interface Tuned {
   readonly variant: Variant;
   readonly target: number;
   readonly run: NodeRun;
+  /** The same variant with another target. */
+  runAt(target: number): NodeRun;
+}
+
+export function withTarget(scenario: Scenario, variant: Variant, target: number): Tuned {
+  const runAt = (other: number): NodeRun => simulate(scenario, variant.scalerAt(other));
+  return { variant, target, run: runAt(target), runAt };
 }
 
 export function kubernetesScaler(options: TargetOptions): Scaler {
@@ -50,7 +58,7 @@ const stabilisationsMs = [defaultTargetOptions.stabilisationMs, hourMs / 2, 2 * 
 /** Minimum sizes, from the replica count (0) to the cheapest fixed cluster (1). */
 const floorShares = [0, 0.2, 0.45, 0.7, 0.9, 1];
 
-export function kubernetesVariants(scenario: Scenario): Variant[] {
+function kubernetesVariants(scenario: Scenario): Variant[] {
   const { least, most } = scenario;
   const fixed = Math.min(most, cheapestFixedSize(scenario, allowedViolations(scenario)));
   const floors = new Set(floorShares.map((share) => Math.round(least + share * (fixed - least))));
@@ -61,6 +69,42 @@ export function kubernetesVariants(scenario: Scenario): Variant[] {
       ),
     ),
   );
+}
+
+/** The share of a node's whole capacity that the tuned reactive rival may use. The rest is lost to imbalance. */
+export const reactiveFullShare = 0.95;
+const decisionMs = 60_000;
+
+/** The strongest reactive scaler. Its target is a share of `reactiveFullShare`, and its run has the scenario's steps. */
+export function tuneReactive(scenario: Scenario): Tuned {
+  const { load, stepMs, learningSteps, fullShare = 1 } = scenario;
+  const each = Math.max(1, Math.round(stepMs / decisionMs));
+  // It remembers a day at most.
+  const first = Math.max(0, learningSteps - Math.ceil(dayMs / stepMs));
+  const finer = (values: Float64Array, slope: number): Float64Array =>
+    Float64Array.from({ length: (values.length - first) * each }, (_, at) => {
+      const [step, offset] = [first + Math.floor(at / each), ((at % each) + 0.5) / each - 0.5];
+      const value = values[step] ?? 0;
+      return value + slope * Math.abs(offset) * ((values[step + Math.sign(offset)] ?? value) - value);
+    });
+  const fine: Scenario = {
+    ...scenario,
+    stepMs: stepMs / each,
+    learningSteps: (learningSteps - first) * each,
+    load: finer(load, 1).map((value) => value * Math.min(1, fullShare / reactiveFullShare)),
+    stored: scenario.stored && finer(scenario.stored, 0),
+    storageNodes: scenario.storageNodes && finer(scenario.storageNodes, 0),
+  };
+  const coarser = (run: NodeRun): NodeRun => ({
+    ...run,
+    violations: Math.floor(run.violations / each),
+    nodes: Float32Array.from(
+      { length: run.nodes.length / each },
+      (_, step) => run.nodes.subarray(step * each, (step + 1) * each).reduce((sum, nodes) => sum + nodes) / each,
+    ),
+  });
+  const tuned = tune(fine, kubernetesVariants(fine));
+  return { ...tuned, run: coarser(tuned.run), runAt: (target) => coarser(tuned.runAt(target)) };
 }
 
 const timetableSources = [
@@ -129,7 +173,7 @@ const targetRange = { low: 10, high: 122, stride: 8 };
 export function tune(scenario: Scenario, variants: readonly Variant[]): Tuned {
   const allowed = allowedViolations(scenario);
   const { low, high, stride } = targetRange;
-  let best: Tuned | undefined;
+  let best: Omit<Tuned, "runAt"> | undefined;
   const meets = (variant: Variant, percent: number): boolean => {
     const run = simulate(scenario, variant.scalerAt(percent / 100), allowed);
     if (run.violations > allowed) return false;
@@ -143,11 +187,8 @@ export function tune(scenario: Scenario, variants: readonly Variant[]): Tuned {
     for (let step = stride / 2; step >= 1 && percent >= low; step /= 2)
       if (meets(variant, percent + step)) percent += step;
   }
-  const target = low / 100;
-  return (
-    best ??
-    variants
-      .map((variant) => ({ variant, target, run: simulate(scenario, variant.scalerAt(target)) }))
-      .reduce((one, other) => (other.run.violations < one.run.violations ? other : one))
-  );
+  if (best !== undefined) return withTarget(scenario, best.variant, best.target);
+  return variants
+    .map((variant) => withTarget(scenario, variant, low / 100))
+    .reduce((one, other) => (other.run.violations < one.run.violations ? other : one));
 }

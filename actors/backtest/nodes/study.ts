@@ -12,14 +12,15 @@ import {
   type Scenario,
   simulate,
 } from "./model.js";
-import { defaultKubernetes, kubernetesVariants, type Tuned, timetableVariants, tune } from "./rivals.js";
+import type { ScalerOptions } from "./predictive.js";
+import { defaultKubernetes, type Tuned, timetableVariants, tune, tuneReactive, withTarget } from "./rivals.js";
 
 /** A week and a day, so that every policy has seen each weekday. */
 export const learningDays = 8;
 /** A shorter history does not support a recommendation. */
 export const minDays = learningDays + 2;
 
-export type ScalerFactory = (conditions: Conditions) => Scaler;
+export type ScalerFactory = (conditions: Conditions, options?: Pick<ScalerOptions, "isFixed">) => Scaler;
 
 export interface Study {
   readonly scenario: Scenario;
@@ -30,6 +31,8 @@ export interface Study {
   readonly reactive: Tuned;
   readonly kubernetes: Tuned;
   readonly predictive: NodeRun;
+  /** The size that the controller would hold instead. */
+  readonly held: NodeRun;
   readonly optimum: NodeRun;
   readonly lowerBound: NodeRun;
 }
@@ -42,15 +45,15 @@ export function learningStepsOf(steps: number, stepMs: number): number {
 export function study(scenario: Scenario, predictive: ScalerFactory, reactiveTarget: number): Study {
   const allowed = allowedViolations(scenario);
   const fixedNodes = cheapestFixedSize(scenario, allowed);
-  const variant = defaultKubernetes(scenario);
   return {
     scenario,
     fixedNodes,
     fixed: fixedRun(scenario, fixedNodes),
     timetable: tune(scenario, timetableVariants(scenario)),
-    reactive: { variant, target: reactiveTarget, run: simulate(scenario, variant.scalerAt(reactiveTarget)) },
-    kubernetes: tune(scenario, kubernetesVariants(scenario)),
+    reactive: withTarget(scenario, defaultKubernetes(scenario), reactiveTarget),
+    kubernetes: tuneReactive(scenario),
     predictive: simulate(scenario, predictive(conditionsOf(scenario))),
+    held: simulate(scenario, predictive(conditionsOf(scenario), { isFixed: true })),
     optimum: optimalRun(scenario, allowed),
     lowerBound: lowerBoundRun(scenario),
   };
@@ -64,9 +67,9 @@ export type Frontiers = Readonly<
 export function frontiersOf(result: Study, predictive: ScalerFactory): Frontiers {
   const { scenario, fixedNodes } = result;
   const others = [0.2, 5, 20].map((factor) => ({ ...scenario, budget: Math.min(0.5, factor * scenario.budget) }));
-  const around = ({ run, variant, target }: Tuned): NodeRun[] => [
+  const around = ({ run, runAt, target }: Tuned): NodeRun[] => [
     run,
-    ...[0.9, 1.05, 1.1, 1.2].map((factor) => simulate(scenario, variant.scalerAt(factor * target))),
+    ...[0.9, 1.05, 1.1, 1.2].map((factor) => runAt(factor * target)),
   ];
   const sizes = [fixedNodes, fixedNodes + 1, Math.max(scenario.least, fixedNodes - 1)];
   return {

@@ -19,6 +19,7 @@ import { isShedding } from "../../../src/prediction/load/capacity-report.js";
 import { nodesFor, withinBounds } from "../../../src/prediction/scaling/conditions.js";
 import { activeNodes } from "../../../src/prediction/scaling/nodes.js";
 import type { ScalingOrder } from "../../../src/prediction/scaling/order.js";
+import { ResizeTimes } from "../../../src/prediction/scaling/resize-times.js";
 import { safeNodes } from "../../../src/prediction/scaling/safety.js";
 import { evaluationsPerSlot, reactiveTarget, startsPerSlot } from "../../../src/prediction/scaling/settings.js";
 import { defaultTargetOptions, targetNodes } from "../../../src/prediction/scaling/target.js";
@@ -28,6 +29,9 @@ import { storageFloor } from "../storage.js";
 import { isSaturated, newNodeCapacity, recordLoad, totalLoad, unitOf, withoutExcess } from "./load.js";
 import type { ScalingAnswer, ScalingMemory } from "./memory.js";
 import { byController, type Facts, firstFillMs, type Inputs } from "./sizing.js";
+
+/** A longer pause between the moves and handovers of a resize ends it. */
+const resizeCalmMs = 4000;
 
 export function createScalingMemory(): ScalingMemory {
   return {
@@ -43,6 +47,7 @@ export function createScalingMemory(): ScalingMemory {
     inheritedAtMs: Number.NEGATIVE_INFINITY,
     growingAtMs: Number.NEGATIVE_INFINITY,
     answer: undefined,
+    resizes: new ResizeTimes(resizeCalmMs),
     asked: [],
     needed: 0,
     announcedMs: 0,

@@ -4,6 +4,7 @@ import type { TotalNews } from "../../../src/api/protocol/forecast.js";
 import type { MeanPrice } from "../../../src/prediction/load/demand.js";
 import type { ScalingConditions } from "../../../src/prediction/scaling/conditions.js";
 import type { HistoryFeed } from "../../../src/prediction/scaling/history-feed.js";
+import type { ResizeTimes } from "../../../src/prediction/scaling/resize-times.js";
 import type { SizingReport } from "../../../src/prediction/scaling/sizing-report.js";
 import type { NextResize } from "../../../src/prediction/scaling/status-text.js";
 import type { Recommendation } from "../../../src/prediction/scaling/target.js";
@@ -41,6 +42,7 @@ export interface ScalingMemory {
   sizing?: SizingReport | undefined;
   /** The time to fill or drain a node, once a scale-in has been observed. */
   measuredMoveMs?: number;
+  readonly resizes: ResizeTimes;
   /** Recent node counts that the reactive policy called for. */
   asked: readonly Recommendation[];
   needed: number;

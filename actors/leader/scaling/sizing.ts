@@ -55,6 +55,7 @@ export function byController(inputs: Inputs, load: number): ScalingAnswer {
     ...{ startMs, least, most },
     nodeLoad: nodeQps(inputs),
     moveMs: moveMsOf(inputs),
+    measured: memory.resizes.measured,
     copyShare: Math.max(...reports.map(({ cpuLimit }) => copyShareAt(policy.prices.copyShare, cpuLimit))),
     overloadBudget: scaling.overloadBudget ?? defaultOverloadBudget * (policy.risk / defaultPolicy().risk),
   };

@@ -1,6 +1,6 @@
 // Chooses the node count from the history of the total load. The leader and the backtest run this same code.
-// - It follows the day's plan only while a replay of the history shows that scaling pays. Otherwise it holds the
-//   smallest fixed size that meets the overload budget.
+// - It follows the day's plan only while a replay of the history shows that scaling pays within the overload
+//   budget. Otherwise it holds the smallest fixed size that meets that budget.
 // - No node is removed on a history that is too short or has gaps, during a planned resize, or soon after an overload.
 // - The safety rule and the storage floor apply in every case, and the result is within the bounds.
 
@@ -21,6 +21,8 @@ export interface ClusterNow extends KnownAhead {
   readonly load?: number;
   /** A reason to remove no node. */
   readonly hold?: string | undefined;
+  /** Holds the fixed size even if scaling pays. A backtest compares scaling with that. */
+  readonly isFixed?: boolean | undefined;
 }
 
 export interface ScalingDecision {
@@ -104,7 +106,7 @@ export class ScalingController {
     );
   }
 
-  private planned(conditions: ScalingConditions, { present, floors, expected }: ClusterNow): ScalingDecision {
+  private planned(conditions: ScalingConditions, { present, floors, expected, isFixed }: ClusterNow): ScalingDecision {
     const { replay, regression } = this;
     if (replay?.review === undefined) {
       const cause =
@@ -116,8 +118,9 @@ export class ScalingController {
         return { wanted: announced, why: `announced load needs ${announced} nodes`, plan: [] };
       return { wanted: present, why: `${cause}; keeping the node count`, plan: [] };
     }
-    if (!replay.review.pays) {
-      const why = "holding a fixed size, because scaling would not have paid on the recent load";
+    if (!replay.review.pays || isFixed === true) {
+      const failure = replay.review.isOverBudget ? "kept the overload budget" : "paid";
+      const why = `holding a fixed size, because scaling would not have ${failure} on the recent load`;
       const wanted = withinBounds(
         conditions,
         Math.max(

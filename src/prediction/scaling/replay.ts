@@ -8,10 +8,13 @@ import { ForecastErrors } from "./forecast-errors.js";
 import type { LoadRegression } from "./regression.js";
 import { calmSlots, safeNodes } from "./safety.js";
 import { SlotRing } from "./slot-ring.js";
-import { cheapestFixed, type Usage } from "./usage.js";
+import { cheapestFixed, keepsBudget, minSaving, type Usage } from "./usage.js";
 
 export interface Review {
+  /** Scaling would have saved enough, and kept the overload budget. */
   readonly pays: boolean;
+  /** It would have saved enough, but at too much overload. */
+  readonly isOverBudget: boolean;
   readonly days: number;
   readonly scaled: Usage;
   /** The cheapest fixed cluster with as little overload as scaling. */
@@ -22,12 +25,10 @@ export interface Review {
 
 const reviewEverySlots = 36;
 const reviewedSlots = 14 * daySlots;
-/** Scaling begins once it would have saved this share, and ends once it saves nothing. */
-const minSaving = 0.05;
 /** Using up the overload budget costs as much as this share of a cluster sized for the peak. */
-const budgetCost = 0.1;
+const budgetCost = 0.3;
 /** Bounds the price of bursts that no headroom would absorb. */
-const maxCorrection = 8;
+const maxCorrection = 30;
 /** Whatever the budget, a certain overload costs more than the nodes that prevent it. */
 const minPricePerNode = 2;
 
@@ -44,11 +45,15 @@ export class Replay {
   private readonly needed = new SlotRing();
   private readonly paid = new SlotRing();
   private readonly overloaded = new SlotRing();
+  /** 1 if the size to hold was overloaded. */
+  private readonly beyondHeld = new SlotRing();
   /** The model is resized from one count to the other until `readyAt`. */
   private from = 0;
   private to = 0;
   private readyAt = 0;
   private calmAt = 0;
+  /** A real cluster follows the load during a gap in the history, so the model gets time to catch up. */
+  private scoredFrom = 0;
   private peakLoad = 0;
   /** The fixed sizes of the last day. The highest counts, so that a noisy capacity estimate causes no resizes. */
   private sizes: readonly number[] = [];
@@ -96,13 +101,15 @@ export class Replay {
     if (slot >= this.readyAt) this.from = this.to;
     const { from, to } = this;
     const capacity = from === to ? to : Math.min(from, to) * (1 - conditions.copyShare);
-    const overloaded = Number(load > capacity * conditions.nodeLoad);
+    if (Number.isNaN(load)) this.scoredFrom = slot + 2 * this.errors.lead + 1;
+    const overloaded = Number(slot >= this.scoredFrom && load > capacity * conditions.nodeLoad);
     this.needed.set(slot, nodesFor(conditions, load));
     this.paid.set(slot, Math.max(from, to));
     this.overloaded.set(slot, overloaded);
+    const isBeyondHeld = this.needed.at(slot) > (this.review?.heldNodes ?? conditions.most);
+    this.beyondHeld.set(slot, Number(isBeyondHeld));
     // No price would prevent a burst beyond the fixed size, because the planner keeps no reserve above that.
-    if (this.needed.at(slot) <= (this.review?.heldNodes ?? conditions.most))
-      this.recentOverload += (overloaded - this.recentOverload) / (7 * daySlots);
+    if (!isBeyondHeld) this.recentOverload += (overloaded - this.recentOverload) / (7 * daySlots);
     if (overloaded > 0) this.calmAt = slot + calmSlots;
   }
 
@@ -122,12 +129,12 @@ export class Replay {
     const first = Math.max(0, end - reviewedSlots);
     const needed = this.needed.sorted(first, end);
     if (needed.length < daySlots) return undefined;
-    let paid = 0;
-    let overloaded = 0;
+    let [paid, overloaded, beyondHeld] = [0, 0, 0];
     for (let slot = first; slot < end; slot++) {
       if (Number.isNaN(this.needed.at(slot))) continue;
       paid += this.paid.at(slot);
       overloaded += this.overloaded.at(slot);
+      beyondHeld += this.beyondHeld.at(slot);
     }
     const scaled = { nodeHours: (paid * this.slotMs) / 3_600_000, overloadShare: overloaded / needed.length };
     const fixed = cheapestFixed(needed, scaled.overloadShare, conditions, this.slotMs);
@@ -137,8 +144,17 @@ export class Replay {
     ];
     const heldNodes = Math.max(...this.sizes);
     const saving = 1 - paid / needed.length / Math.max(heldNodes, fixed.nodes);
-    const pays = saving > (this.review?.pays === true ? 0 : minSaving);
-    return { pays, days: needed.length / daySlots, scaled, fixed, heldNodes };
+    const isKept = keepsBudget(scaled.overloadShare, beyondHeld / needed.length, conditions.overloadBudget);
+    // Scaling that has begun continues for as long as it saves anything.
+    const saves = saving > (this.review?.pays === true ? 0 : minSaving);
+    return {
+      pays: saves && isKept,
+      isOverBudget: saves && !isKept,
+      days: needed.length / daySlots,
+      scaled,
+      fixed,
+      heldNodes,
+    };
   }
 }
 

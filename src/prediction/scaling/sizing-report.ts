@@ -3,7 +3,7 @@
 import { formatDuration } from "../../base/text/duration.js";
 import { daySlots } from "../forecast/horizons.js";
 import type { TotalHistory } from "../forecast/total-history.js";
-import { nodesFor, type ScalingConditions } from "./conditions.js";
+import { nodesFor, resizeMs as resizeMsOf, type ScalingConditions } from "./conditions.js";
 import { resizeReason, type ScalingDecision } from "./controller.js";
 import type { Review } from "./replay.js";
 import { cheapestFixed, type Usage } from "./usage.js";
@@ -48,7 +48,7 @@ export function sizingReport(sizing: Sizing, history: TotalHistory): SizingRepor
   const past = pastWeek(history, conditions);
   const replay = review && { ...comparison(review.days, review.fixed), scaled: review.scaled, pays: review.pays };
   const { overloadBudget } = conditions;
-  const resizeMs = conditions.startMs + conditions.moveMs;
+  const resizeMs = resizeMsOf(conditions, 1, 2);
   const period = (days: number): string => formatDuration(days * daySlots * history.slotMs);
   const summary = [`${isActive ? "Plan" : "Advice"} for the next ${period(1)}: ${scheduleText(sizing, schedule)}.`];
   if (past !== undefined)

@@ -8,6 +8,16 @@ export interface Usage {
   readonly overloadShare: number;
 }
 
+/** A smaller saving is within the error of the model. */
+export const minSaving = 0.05;
+/** A few weeks contain only a few overloaded slots, so their number may exceed the budget by this factor. */
+export const budgetTolerance = 2;
+
+/** Scaling is not to blame for overloads that the size which it would otherwise hold has too. All are shares of time. */
+export function keepsBudget(overload: number, heldOverload: number, budget: number): boolean {
+  return overload <= Math.max(budgetTolerance * budget, heldOverload);
+}
+
 /** The smallest cluster that is overloaded for at most `share` of the slots. `needed` is their need in nodes, sorted. */
 export function cheapestFixed(
   needed: Float64Array,

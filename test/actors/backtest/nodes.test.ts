@@ -6,7 +6,7 @@ import { cheapestFixedSize, fixedRun, optimalRun } from "../../../actors/backtes
 import { type Scaler, type Scenario, simulate, storageNodesOf } from "../../../actors/backtest/nodes/model.js";
 import { recommend } from "../../../actors/backtest/nodes/recommendation.js";
 import { resizeLasting } from "../../../actors/backtest/nodes/resize-cost.js";
-import { kubernetesVariants, timetableVariants, tune } from "../../../actors/backtest/nodes/rivals.js";
+import { timetableVariants, tune, tuneReactive } from "../../../actors/backtest/nodes/rivals.js";
 
 const stepMs = 3_600_000;
 const resize = { ...resizeLasting(stepMs), copyShare: 0 };
@@ -69,8 +69,16 @@ describe("backtest: node counts", () => {
   it("tunes the timetable to the optimum of a repeating load, and Kubernetes to no worse than a fixed cluster", () => {
     const scenario = scenarioOf([...office(10), 1], { learningSteps: 8 * 24 + 2 });
     assert.equal(tune(scenario, timetableVariants(scenario)).run.nodeHours, optimalRun(scenario, 0).nodeHours);
-    const { violations, nodeHours } = tune(scenario, kubernetesVariants(scenario)).run;
+    const { violations, nodeHours } = tuneReactive(scenario).run;
     assert.ok(violations === 0 && nodeHours <= fixedRun(scenario, 4).nodeHours);
+  });
+
+  it("lets the reactive rival follow a ramp by the minute, and fill its nodes to 95 %", () => {
+    const quick = { resize: { ...resizeLasting(60_000), copyShare: 0 }, learningSteps: 24 };
+    const ramped = tuneReactive(scenarioOf(office(2), quick)).run;
+    assert.ok(ramped.violations === 0 && ramped.nodeHours < 0.8 * 4 * 24, `${ramped.nodeHours}`);
+    const flat = tuneReactive(scenarioOf(Array(48).fill(4.4), { ...quick, fullShare: 0.85 })).run;
+    assert.deepEqual([flat.violations, [...flat.nodes]], [0, Array(24).fill(4)]);
   });
 
   it("never lets a timetable see the future, even if a resize takes longer than a day", () => {
@@ -88,18 +96,33 @@ describe("backtest: node counts", () => {
     function advice(
       load: readonly number[],
       cost: number,
-      { violations = 0, unknownShare = 0, initialNodes = 6 } = {},
+      { violations = 0, heldViolations = 0, unknownShare = 0, initialNodes = 6, timetable = 1, reacting = 1 } = {},
     ): string {
       const scenario = scenarioOf(load, { initialNodes, learningSteps: 48, budget: 0.001 });
       const fixed = fixedRun(scenario, 4);
-      const predictive = { ...fixed, nodeHours: cost * fixed.nodeHours, violations };
-      return recommend({ scenario, fixedNodes: 4, fixed, predictive }, unknownShare).text;
+      const at = (share: number) => ({ ...fixed, nodeHours: share * fixed.nodeHours });
+      const runs = {
+        predictive: { ...at(cost), violations, copiedShare: 3 },
+        held: { ...fixed, violations: heldViolations },
+        timetable: { run: at(timetable) },
+        kubernetes: { run: at(reacting) },
+      };
+      return recommend({ scenario, fixedNodes: 4, fixed, ...runs }, { unknownShare, bytes: 2 ** 30 }).text;
     }
 
     it("is to scale only for a clear saving within the budget", () => {
       assert.match(advice(office(12), 0.8), /^Scale predictively .* 20 % fewer/);
       assert.match(advice(office(12), 0.97, { initialNodes: 4 }), /^Stay at 4 nodes: .* only 3 %/);
       assert.match(advice(office(12), 0.8, { violations: 3 }), /^Run 4 nodes instead of 6: .* overloaded/);
+      assert.match(advice(office(12), 0.8, { violations: 3, heldViolations: 3 }), /^Scale predictively/);
+    });
+
+    it("compares prediction with the best alternative, and says when that would do", () => {
+      const clear = advice(office(12), 0.6, { timetable: 0.8, reacting: 0.9 });
+      assert.match(clear, /^[^.]* 25 % fewer node-hours than the best alternative, a timetable, .* moved 3 GiB\.$/);
+      assert.doesNotMatch(clear, /would do/);
+      assert.match(advice(office(12), 0.8, { reacting: 0.79 }), /1.3 % more node-hours .* plain reacting would do/);
+      assert.match(advice(office(12), 1, { reacting: 0.7 }), /saved nothing .* plain reacting took 30 % fewer/);
     });
 
     it("is never to shrink on a short or incomplete history, or below an earlier peak", () => {

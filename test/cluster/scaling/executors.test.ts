@@ -61,6 +61,18 @@ describe("local nodes", () => {
     assert.deepEqual(did, [], "no node was released");
   });
 
+  it("start together", async () => {
+    let starts = 0;
+    const start = async () => {
+      starts++;
+      await Promise.resolve();
+      assert.equal(starts, 4);
+      return ok("n");
+    };
+    await machine({ start }).scaler.follow({ ...calm, running: 7 }, going);
+    assert.equal(starts, 4);
+  });
+
   it("keep their folder and restart if needed again during shutdown", async () => {
     const { scaler, did } = machine({ known: async () => ({ nodes: [{ id: "n3" }] }) });
     await scaler.follow({ ...calm, release: ["n3"] }, going);

@@ -28,6 +28,7 @@ interface Options extends LoadOptions {
   readonly traces: string;
   readonly only?: readonly string[];
   readonly daily: readonly string[];
+  readonly aside: readonly string[];
   readonly resize: readonly number[];
   readonly resizeLoss: number;
   readonly rivals: boolean;
@@ -35,13 +36,15 @@ interface Options extends LoadOptions {
 }
 
 const dailyTraces = ["wsd_a", "ms_mongodb", "nab_nyc_taxi", "road_traffic"];
+const asideTraces = ["nab_twitter_b", "pedestrians", "servegen_large", "wsd_b"];
 
 const options = new Command("bench node-counts")
   .description("Compares predictive scaling with its rivals on each trace. Exits with 1 if a requirement is not met.")
   .requiredOption("--traces <folder>", "folder of load traces, including subfolders")
   .option("--only <names>", "only these traces, comma-separated", listArgument)
   .option("--daily <names>", "the traces with a daily cycle, on which scaling must pay", listArgument, dailyTraces)
-  .option("--resize <minutes>", "durations of a resize, comma-separated", positiveNumbers, [5, 30, 120])
+  .option("--aside <names>", "the traces that were not used for tuning", listArgument, asideTraces)
+  .option("--resize <minutes>", "durations of a resize, comma-separated", positiveNumbers, [3, 30, 120])
   .option("--resize-loss <share>", "capacity lost during a resize", numberIn(0, 0.9), resizeDefaults.copyShare)
   .option("--days <count>", "days to use from the start of each trace", integerIn(minDays), 28)
   .option("--ramps", "interpolate between samples over five minutes apart, which makes the load easier to follow")
@@ -61,7 +64,7 @@ function casesOf(total: TotalLoad): Case[] {
 }
 
 await runTrial(async () => {
-  const { traces, only, daily, json } = options;
+  const { traces, only, daily, aside, json } = options;
   const cases: Case[] = [];
   for (const path of await traceFilesIn(traces))
     if (only?.includes(traceNameOf(path)) ?? true) cases.push(...(await totalLoadsOf(path, options)).flatMap(casesOf));
@@ -71,7 +74,7 @@ await runTrial(async () => {
   );
   if (!json) printTable(caseHeads, cases.map(caseRow));
   const required = requirements(cases, daily);
-  const aims = targets(cases, daily).map(([what, ...rest]) => [`target: ${what}`, ...rest] as const);
+  const aims = targets(cases, daily, aside).map(([what, ...rest]) => [`target: ${what}`, ...rest] as const);
   printChecked(json === true, [...required, ...aims], { cases, requirements: required, targets: aims });
   return required.every(([, , isMet]) => isMet);
 });

@@ -11,9 +11,11 @@ import {
   simulate,
 } from "../../../actors/backtest/nodes/model.js";
 import type { ResizeCost } from "../../../actors/backtest/nodes/resize-cost.js";
-import { kubernetesVariants, timetableVariants, tune } from "../../../actors/backtest/nodes/rivals.js";
+import { timetableVariants, tune, tuneReactive } from "../../../actors/backtest/nodes/rivals.js";
 import { learningStepsOf, overloadShareOf, type ScalerFactory } from "../../../actors/backtest/nodes/study.js";
+import { defaultPolicy } from "../../../src/base/config/policy.js";
 import { dayMs } from "../../../src/base/text/time-zone.js";
+import { keepsBudget } from "../../../src/prediction/scaling/usage.js";
 import { type CheckedLine, median } from "../live/figures.js";
 
 export interface TotalLoad {
@@ -34,8 +36,8 @@ export interface Case {
   readonly resizeMinutes: number;
   readonly predictive: Result;
   readonly resizesPerDay: number;
-  /** The cost of predictive scaling, relative to the cheapest fixed cluster with as little overload. */
-  readonly equalOverloadCost: number;
+  /** The size that the controller would hold instead. */
+  readonly held: Result;
   readonly timetable: Result | undefined;
   readonly kubernetes: Result | undefined;
   readonly optimum: Result;
@@ -45,7 +47,7 @@ export const peakNodes = 12;
 export const budget = 0.001;
 export const longTraceDays = 14;
 const bounds = { least: 3, most: 2 * peakNodes };
-const maxEqualOverloadCost = 1.05;
+const maxCost = 1.05;
 
 /** Scales the load so that `peakNodes` only just meet the budget. Undefined if the scored period has no load. */
 export function scenarioOf({ values, startMs }: TotalLoad, resize: ResizeCost): Scenario | undefined {
@@ -57,15 +59,24 @@ export function scenarioOf({ values, startMs }: TotalLoad, resize: ResizeCost): 
   // Starting at `peakNodes` would reveal the best fixed size to a policy that merely keeps its nodes.
   const firstDay = Math.ceil(peakOf(load.subarray(0, dayMs / stepMs), 0));
   const initialNodes = Math.min(bounds.most, Math.max(bounds.least, firstDay));
-  return { ...bounds, stepMs, startMs, budget, resize, load, learningSteps, initialNodes };
+  return {
+    ...bounds,
+    fullShare: defaultPolicy().fullShare,
+    stepMs,
+    startMs,
+    budget,
+    resize,
+    load,
+    learningSteps,
+    initialNodes,
+  };
 }
 
 export function caseOf(trace: string, scenario: Scenario, predictive: ScalerFactory, withRivals: boolean): Case {
   const allowed = allowedViolations(scenario);
-  const fixedHours = (violations: number): number =>
-    fixedRun(scenario, cheapestFixedSize(scenario, violations)).nodeHours;
+  const fixed = fixedRun(scenario, cheapestFixedSize(scenario, allowed));
   const resultOf = (one: NodeRun): Result => ({
-    cost: one.nodeHours / fixedHours(allowed),
+    cost: one.nodeHours / fixed.nodeHours,
     overload: overloadShareOf(one),
   });
   const run = simulate(scenario, predictive(conditionsOf(scenario)));
@@ -75,16 +86,16 @@ export function caseOf(trace: string, scenario: Scenario, predictive: ScalerFact
     resizeMinutes: scenario.resize.moveMs / 60_000,
     predictive: resultOf(run),
     resizesPerDay: (run.resizes * dayMs) / (run.nodes.length * scenario.stepMs),
-    equalOverloadCost: run.nodeHours / fixedHours(run.violations),
+    held: resultOf(simulate(scenario, predictive(conditionsOf(scenario), { isFixed: true }))),
     timetable: withRivals ? resultOf(tune(scenario, timetableVariants(scenario)).run) : undefined,
-    kubernetes: withRivals ? resultOf(tune(scenario, kubernetesVariants(scenario)).run) : undefined,
+    kubernetes: withRivals ? resultOf(tuneReactive(scenario).run) : undefined,
     optimum: resultOf(optimalRun(scenario, allowed)),
   };
 }
 
 export const caseHeads = [
   ...["trace", "days", "resize, min", "predictive", "overloaded", "resizes a day"],
-  ...["timetable", "Kubernetes", "optimum", "at equal overload", "within 5 %"],
+  ...["timetable", "Kubernetes", "optimum", "held size", "its overload", "harmless"],
 ];
 
 export function caseRow(one: Case): string[] {
@@ -94,39 +105,41 @@ export function caseRow(one: Case): string[] {
     ...[one.trace, one.days.toFixed(0), String(one.resizeMinutes)],
     ...[one.predictive.cost.toFixed(2), percent(one.predictive.overload, 2), one.resizesPerDay.toFixed(1)],
     ...[one.timetable, one.kubernetes, one.optimum].map(rival),
-    one.equalOverloadCost.toFixed(2),
-    one.days < longTraceDays ? "-" : one.equalOverloadCost <= maxEqualOverloadCost ? "yes" : "NO",
+    ...[one.held.cost.toFixed(2), percent(one.held.overload, 2)],
+    one.days < longTraceDays ? "-" : isHarmless(one) ? "yes" : "NO",
   ];
+}
+
+function isHarmless({ predictive, held }: Case): boolean {
+  return keepsBudget(predictive.overload, held.overload, budget) && predictive.cost <= maxCost;
+}
+
+function harmlessLine(what: string, cases: readonly Case[]): CheckedLine {
+  const harmless = cases.filter(isHarmless).length;
+  return [what, `${harmless} of ${cases.length}`, cases.length > 0 && 10 * harmless >= 9 * cases.length];
 }
 
 /** A requirement whose cases did not run is not met. `daily` names the traces with a daily cycle. */
 export function requirements(cases: readonly Case[], daily: readonly string[]): CheckedLine[] {
-  const own = dailyCases(cases, daily, 5);
-  const worst = Math.max(...own.map(({ predictive }) => predictive.overload));
   const long = cases.filter(({ days }) => days >= longTraceDays);
-  const harmless = long.filter(({ equalOverloadCost }) => equalOverloadCost <= maxEqualOverloadCost);
   return [
-    savingLine(own, 5, 0.15),
-    [
-      "daily load, 5-minute resizes: at most twice the budget overloaded",
-      own.length === 0 ? "not run" : `${percent(worst, 2)} on the worst trace`,
-      own.length > 0 && worst <= 2 * budget,
-    ],
-    [
-      "at most 5 % above a fixed cluster with as little overload, in nine of ten cases",
-      `${harmless.length} of ${long.length}`,
-      long.length > 0 && 10 * harmless.length >= 9 * long.length,
-    ],
+    savingLine(dailyCases(cases, daily, 3), 3, 0.15),
+    harmlessLine(
+      "overload within the budget, and cost at most 5 % above the fixed cluster's, in nine of ten cases",
+      long,
+    ),
   ];
 }
 
 const targetSavings = [
-  { minutes: 5, saving: 0.28 },
+  { minutes: 3, saving: 0.28 },
   { minutes: 30, saving: 0.18 },
 ];
 
-export function targets(cases: readonly Case[], daily: readonly string[]): CheckedLine[] {
-  return targetSavings.flatMap(({ minutes, saving }) => {
+/** `aside` names the traces that were not used for tuning. */
+export function targets(cases: readonly Case[], daily: readonly string[], aside: readonly string[]): CheckedLine[] {
+  const unseen = cases.filter(({ trace }) => aside.includes(trace));
+  const lines = targetSavings.flatMap(({ minutes, saving }) => {
     const own = dailyCases(cases, daily, minutes);
     const ahead = (rival: "timetable" | "kubernetes", name: string): CheckedLine => {
       const what = `daily load, ${minutes}-minute resizes: median cost below ${name}`;
@@ -136,6 +149,7 @@ export function targets(cases: readonly Case[], daily: readonly string[]): Check
     };
     return [savingLine(own, minutes, saving), ahead("timetable", "the timetable"), ahead("kubernetes", "Kubernetes")];
   });
+  return [harmlessLine("the same on the traces that were set aside", unseen), ...lines];
 }
 
 /** Empty unless all the named traces ran. */

@@ -144,17 +144,29 @@ function largeStore({ cell }: Printed): Published {
   };
 }
 
-function join({ cell }: Printed): Published {
-  const cost = /^join: a first copy costs/;
+function bulk({ cell }: Printed): Published {
+  const costs = (part: string): string[] =>
+    [/([\d.]+);/, /([\d.]+) with/].map((figure) => cell(new RegExp(`^${part}: .* costs at most`), "measured", figure));
+  const row = (label: string, part: string): Row => [
+    label,
+    cell(new RegExp(`^${part}: it reaches`)),
+    ...costs(part),
+    cell(new RegExp(`^${part}: its p99`), "measured", firstMs),
+  ];
   return {
-    head: ["", "measured"],
+    head: ["", "rate", "CPU-seconds per GB", "with the light client", "its p99"],
     rows: [
-      ["JSON copied", cell(cost, "measured", /for (.*)/)],
-      ["rate, including the node's start", cell(/^join: first copies reach/)],
-      ["CPU-seconds per GB, in all processes", cell(cost, "measured", /([\d.]+)/)],
-      ["the part of that which they also use without a copy", cell(cost, "measured", /of which ([\d.]+)/)],
-      ["p99 of a light client", cell(/^join: its p99/, "measured", firstMs)],
+      [
+        "import, three replicas",
+        `${cell(/^load: bulk load/, "measured", rate)} rows/s`,
+        ...costs("load"),
+        "not recorded",
+      ],
+      row("backup to a folder", "backup"),
+      row("restore, three replicas", "restore"),
+      row("first copies to a fourth node", "join"),
     ],
+    note: `The light client's p99 is otherwise ${cell(/^backup: its p99/, "measured", /idle (.*)/)}.`,
   };
 }
 
@@ -416,7 +428,7 @@ export const published: ReadonlyMap<string, (saved: unknown) => Published> = new
   ["peers.json", peers],
   ["large.json", recorded(large)],
   ["large-store.json", recorded(largeStore)],
-  ["join.json", recorded(join)],
+  ["bulk.json", recorded(bulk)],
   ["overload.json", recorded(overload)],
   ["traffic.json", recorded(traffic)],
   ["resize.json", recorded(resize)],

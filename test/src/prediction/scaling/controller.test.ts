@@ -45,13 +45,27 @@ describe("the scaling controller", () => {
     }
   });
 
+  it("holds a fixed size if scaling would have saved nodes but exceeded the budget, and says so", () => {
+    const random = seededRandom(2);
+    const nightly = Array.from({ length: 8 }, (_, day) => day * daySlots + 12 + random.below(48));
+    const burst = (slot: number): number => (nightly.some((at) => slot >= at && slot < at + 3) && slot > 900 ? 11 : 0);
+    const cluster = new ScaledCluster(
+      noisy((slot) => Math.max(wave(slot), burst(slot)), 0.01),
+      5.25,
+    );
+    const { wanted, why } = cluster.decide();
+    const { scaled, fixed } = cluster.controller.review ?? assert.fail();
+    assert.ok(scaled.nodeHours < 0.95 * fixed.nodeHours && scaled.overloadShare > 0.002, JSON.stringify(scaled));
+    assert.deepEqual([wanted, /not have kept the overload budget/.test(why)], [12, true]);
+  });
+
   it("plans little more than the fixed size after bursts that it would have served", () => {
     const random = seededRandom(5);
     const burst = (slot: number): number => (slot >= 5 * daySlots && slot % 24 < 2 ? 10 * random.next() : 0);
     const cluster = new ScaledCluster(
       noisy((slot) => Math.max(wave(slot), burst(slot)), 0.03),
       5.75,
-      { moveMs: 1_800_000 },
+      { moveMs: 1_800_000, overloadBudget: 0.003 },
     );
     const { wanted, plan } = cluster.decide();
     assert.deepEqual([cluster.controller.review?.pays, cluster.controller.review?.heldNodes], [true, 12]);

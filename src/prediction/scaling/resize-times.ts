@@ -1,0 +1,76 @@
+// Learns how long resizes take, by direction and size. Plans use a high quantile, because being late costs far more
+// than being early.
+// - A scale-out counts only if its nodes have been drained before. First copies are much slower than the daily resizes
+//   onto parked rows, and a cluster that planned with them would never scale in.
+// - A resize does not count if a node is down meanwhile, or if the target changes again.
+
+/** For each size class, the time to plan with; 0 if it is unknown. */
+export type MeasuredResizes = Readonly<Record<"out" | "in", readonly number[]>>;
+
+/** The nodes that are added or removed: 1, up to 3, up to 7, and so on. */
+const sizeClasses = 8;
+const keptPerClass = 12;
+const quantile = 0.9;
+
+function classOf(from: number, to: number): number {
+  return Math.min(sizeClasses - 1, Math.floor(Math.log2(Math.abs(to - from))));
+}
+
+export function measuredMs(measured: MeasuredResizes | undefined, from: number, to: number): number {
+  return from === to ? 0 : (measured?.[to > from ? "out" : "in"][classOf(from, to)] ?? 0);
+}
+
+export interface ResizeProgress {
+  /** The target node count. */
+  readonly nodes: number;
+  /** How long ago a change of the target was due. */
+  readonly lagMs: number;
+  /** Nodes are starting, or replicas or primaries are moving. */
+  readonly isBusy: boolean;
+  readonly isNodeDown: boolean;
+}
+
+export class ResizeTimes {
+  measured: MeasuredResizes | undefined;
+  private readonly durations = { out: [] as number[][], in: [] as number[][] };
+  private running: { readonly from: number; readonly startMs: number; busyMs: number } | undefined;
+  private nodes: number | undefined;
+  /** The highest count from which nodes were drained. */
+  private parkedUpTo = 0;
+
+  /** A resize has ended if nothing has moved for `calmMs`. */
+  constructor(private readonly calmMs: number) {}
+
+  observe(nowMs: number, { nodes, lagMs, isBusy, isNodeDown }: ResizeProgress): void {
+    const from = this.nodes ?? nodes;
+    this.nodes = nodes;
+    if (nodes < from) this.parkedUpTo = Math.max(this.parkedUpTo, from);
+    if (nodes !== from) {
+      this.running = nodes <= this.parkedUpTo ? { from, startMs: nowMs - lagMs, busyMs: nowMs } : undefined;
+    }
+    if (isNodeDown) this.running = undefined;
+    const { running } = this;
+    if (running === undefined) return;
+    if (isBusy) running.busyMs = nowMs;
+    if (nowMs - running.busyMs < this.calmMs) return;
+    this.running = undefined;
+    this.record(running.from, nodes, running.busyMs - running.startMs);
+  }
+
+  private record(from: number, to: number, ms: number): void {
+    const byClass = this.durations[to > from ? "out" : "in"];
+    const size = classOf(from, to);
+    byClass[size] = [...(byClass[size] ?? []), ms].slice(-keptPerClass);
+    this.measured = { out: plannedTimes(this.durations.out), in: plannedTimes(this.durations.in) };
+  }
+}
+
+/** A larger resize is never faster. Until one has been seen, its time grows with the root of its size. */
+function plannedTimes(byClass: readonly (readonly number[] | undefined)[]): number[] {
+  let ms = 0;
+  return Array.from({ length: sizeClasses }, (_, size) => {
+    const sorted = byClass[size]?.toSorted((a, b) => a - b);
+    ms = sorted === undefined ? Math.SQRT2 * ms : Math.max(ms, sorted[Math.ceil(quantile * sorted.length) - 1] ?? 0);
+    return ms;
+  });
+}
