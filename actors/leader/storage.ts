@@ -65,6 +65,9 @@ export function recordSizes(state: LeaderState, draft: Draft, { nowMs, wallMs }:
   for (const { availableBytes } of new Set(volumesIn(state).of.values())) spaceBytes += availableBytes;
   if (!areComplete || spaceBytes === 0) return;
   const atMs = Math.round(state.clock.at(nowMs, wallMs));
+  const [latest] = state.lateSizes?.slice(-1) ?? [];
+  if (latest === undefined || Math.abs(atMs - latest.atMs) >= storageTuning.latelyMs)
+    state.lateSizes = [...(latest === undefined ? [] : [latest]), { atMs, bytes }];
   const histories = new Map(view.sizes);
   const changeOf = (table: number, size: number): number => Math.abs(size - (histories.get(table)?.at(-1)?.[1] ?? 0));
   const sizes = [...bytes].filter(([table, size]) => changeOf(table, size) > 0);
@@ -110,10 +113,11 @@ function forecastOf(
   if (volumes.of.size === 0) return undefined;
   const histories = new Map(view.sizes);
   const atMs = state.clock.at(context.nowMs, context.wallMs);
+  const lately = state.lateSizes?.[0];
   const tables = [...sizes.bytes].map(([id, reported]) => {
     const history = histories.get(id) ?? [];
     const bytes = sizes.areComplete ? reported : Math.max(reported, history.at(-1)?.[1] ?? 0);
-    const growth = growthOf(history, [atMs, bytes]);
+    const growth = growthOf(history, [atMs, bytes], lately && [lately.atMs, lately.bytes.get(id) ?? 0]);
     return { name: view.tables.get(id)?.name, bytes, replicas: replicasOf(view, id), growth };
   });
   return new StorageForecast(tables, volumes, stayingNodes(view), (id) => view.nodes.get(id)?.zone ?? "");

@@ -1,6 +1,7 @@
 // Forecasts a table's growth from its size history.
 // - A rate is the median over equal periods, so that a single import or deletion is not extrapolated.
 // - From three days of history on, the periods are whole days, so that daily patterns cancel out.
+// - A burst ends as soon as the table has stopped growing, although no sample shows that.
 // - A table is never expected to shrink.
 
 import { type SizeSample, sizeHistoryMs } from "../ledger/sizes.js";
@@ -18,7 +19,11 @@ export interface Growth {
 
 const minPeriods = 3;
 
-export function growthOf(history: readonly SizeSample[], now: SizeSample): Growth {
+/** A burst has ended if the rate has been below this share of it, for this share of its length. */
+const endShare = 0.1;
+
+/** `lately` is a size of a short while ago, which need not be in the history. */
+export function growthOf(history: readonly SizeSample[], now: SizeSample, lately: SizeSample = now): Growth {
   const past = history.filter(([atMs]) => atMs < now[0]);
   const ageOf = (sample: SizeSample | undefined): number => Math.min(sizeHistoryMs, now[0] - (sample ?? now)[0]);
   const historyMs = ageOf(past[0]);
@@ -31,7 +36,9 @@ export function growthOf(history: readonly SizeSample[], now: SizeSample): Growt
     return Math.max(0, medianOf(rates));
   };
   const recentMs = ageOf(past.slice(-storageTuning.burstSamples)[0]);
-  const burst = medianRate(minPeriods, recentMs / minPeriods);
+  const recentRate = medianRate(minPeriods, recentMs / minPeriods);
+  const hasEnded = ageOf(lately) > endShare * recentMs && now[1] - lately[1] < endShare * recentRate * ageOf(lately);
+  const burst = hasEnded ? 0 : recentRate;
   const days = Math.floor(historyMs / dayMs);
   const trend = days >= minPeriods ? medianRate(days, dayMs) : medianRate(minPeriods, historyMs / minPeriods);
   // On a table's first day, growth that has stopped was probably its initial load.

@@ -21,6 +21,11 @@ export function storageSummary({ dataBytes, bytesPerDay, historyMs, fullInMs, di
   return `${now}; at ${sizeText(bytesPerDay)} a day, measured over ${formatDuration(historyMs)}, it ${when}`;
 }
 
+export function restoreTimeText({ dataBytes }: StorageOutlook): string {
+  const ms = (1000 * dataBytes) / storageTuning.restoreBytesPerS;
+  return `a restore would take ${ms < 60_000 ? "under a minute" : `about ${formatDuration(ms)}`}`;
+}
+
 /** Empty unless space runs short soon, as far as the history can tell. */
 export function storageRemedy({
   shortInMs,

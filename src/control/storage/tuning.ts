@@ -38,9 +38,13 @@ export const storageTuning = {
   /** A burst of growth is measured over this many samples, and expected to last this many times as long again. */
   burstSamples: 6,
   burstReach: 2,
+  /** The end of a burst is noticed after one to two of these periods. */
+  latelyMs: 30_000,
   /** A lack of space is a warning this long before, but at most this multiple of the history's length. */
   warningMs: 14 * dayMs,
   warningReach: 30,
+  /** The bytes of all replicas that a restore stores in a second, as `bench large` measures it. */
+  restoreBytesPerS: 100 * 1024 * 1024,
   /** Later times are reported as never. */
   maxAheadMs: 3650 * dayMs,
   /** The period over which read rates are measured. */

@@ -54,6 +54,15 @@ describe("growth forecasts", () => {
     assert.equal(growthOf([[0, 1]], [1000, 1e9]).historyMs, 0);
   });
 
+  it("expects nothing more of a bulk load that has ended, but bridges a short pause of slow growth", () => {
+    const load = Array.from({ length: 7 }, (_, at): SizeSample => [at * 30_000, at * 1e9]);
+    const inADay = (...sizes: Parameters<typeof growthOf>): number => grownBy(growthOf(...sizes), dayMs);
+    assert.ok(inADay(load, [210_000, 7e9], [180_000, 6e9]) > 1e12);
+    assert.equal(inADay(load, [240_000, 6e9 + 5000], [195_000, 6e9]), 0);
+    const slow = Array.from({ length: 7 }, (_, at): SizeSample => [at * 300_000, at * 1e6]);
+    assert.ok(inADay(slow, [1_860_000, 6e6], [1_815_000, 6e6]) > 2e8);
+  });
+
   it("keeps a bounded history of a week, and survives a clock that is set back", () => {
     const history = historyOf(2000, (hour) => hour);
     const ageMs = 1999 * hourMs - (history[0]?.[0] ?? 0);

@@ -78,6 +78,8 @@ describe("the storage outlook", () => {
       [false, true].map((mayGrow) => storageChecks(outlook, mayGrow)[0]?.state),
       ["warning", "well"],
     );
+    assert.match(storageChecks(outlook, true)[0]?.found ?? "", /; a restore would take about \d\d min$/);
+    assert.match(storageChecks({ ...outlook, dataBytes: 1e6 }, true)[0]?.found ?? "", /under a minute$/);
     const metrics = createMetricSet();
     const write = storageMetrics(metrics, { storage: () => outlook });
     metrics.begin();
