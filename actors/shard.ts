@@ -26,6 +26,7 @@ import { decodeReplicaMetadata, emptyReplica, type Replica } from "../src/data/f
 import type { Op, OpResult } from "../src/data/query/exec.js";
 import type { PositionRange } from "../src/data/table/table.js";
 import { FragmentReader, type ReadStep } from "../src/replication/log/fragment-reader.js";
+import { bulkOwner, onFilesRequest } from "./shard/bulk/index.js";
 import {
   acceptRepair,
   checksOwner,
@@ -110,6 +111,7 @@ const owners: readonly Owner<ShardState>[] = [
   reshapeOwner,
   copiesOwner,
   feedOwner,
+  bulkOwner,
   writesOwner,
   replicationOwner,
 ];
@@ -208,6 +210,7 @@ function createState(config: ShardConfig, wiring: ShardWiring, replica: Replica)
     ...copiesOwner.create(core),
     ...readsOwner.create(),
     ...feedOwner.create(),
+    ...bulkOwner.create(),
     ...writesOwner.create(),
     ...replicationOwner.create(),
   };
@@ -319,6 +322,7 @@ const timers: Record<Timer, (state: ShardState, context: Context) => Effects> = 
   ...copiesOwner.timers,
   ...readsOwner.timers,
   ...feedOwner.timers,
+  ...bulkOwner.timers,
   ...writesOwner.timers,
   ...replicationOwner.timers,
   expiry: onExpiry,
@@ -335,11 +339,13 @@ const answers: Record<AskPurpose, ReplyHandler<ShardState, AskOutcome>> = {
   ...checksOwner.answers,
   ...copiesOwner.answers,
   ...readsOwner.answers,
+  ...bulkOwner.answers,
   ...replicationOwner.answers,
 };
 
 const commits: Record<CommitPurpose, (state: ShardState, ticket: Ticket, context: Context) => Effects> = {
   ...indexesOwner.commits,
+  ...bulkOwner.commits,
   ...replicationOwner.commits,
 };
 
@@ -431,6 +437,12 @@ function onPeer(
       return [...onDigestRequest(state, request, from), ...readAhead(state, request.lsn)];
     case "mend":
       return [replyPosition(state, from), ...(acceptRepair(state, request) ? resync(state) : none)];
+    case "describe":
+    case "checkpoint":
+    case "upload":
+    case "load":
+    case "attachUpload":
+      return onFilesRequest(state, request, from);
     // Answered by the node, for all of its shards.
     case "hot":
     case "queries":

@@ -15,6 +15,8 @@ const entries = [
 ];
 /** Programs that are loaded with a code cache (`cluster/platform/compiled-code.ts`). */
 const programs = [
+  "cluster/bulk/files/link-thread.js",
+  "cluster/bulk/files/work-thread.js",
   "cluster/host/host.js",
   "cluster/runtime/files/transfer-thread.js",
   "cluster/runtime/files/verifier-thread.js",

@@ -35,6 +35,7 @@ import { profileLines } from "./profile-lines.js";
 import { listJournalTables, readJournal } from "./queries/journal.js";
 import { exportUpdates, importUpdates } from "./queries/saved-updates.js";
 import { listQueries } from "./query-statistics.js";
+import { askReplica } from "./replica-files.js";
 import type { PendingRequest } from "./request-tracker.js";
 import type { Services } from "./services.js";
 import type { StartSubrequest } from "./subrequests.js";
@@ -116,6 +117,14 @@ export const clusterOps: ClusterOps = {
   journal: readJournal,
   exportUpdates,
   importUpdates,
+  describeFragment: (services, pending, body) =>
+    askReplica(services, pending, body, (fragment) => ({ kind: "describe", fragment })),
+  offerFiles: (services, pending, body) =>
+    askReplica(services, pending, body, (fragment) => ({ ...body, kind: "checkpoint", fragment })),
+  acceptFiles: (services, pending, body) =>
+    askReplica(services, pending, body, (fragment) => ({ ...body, kind: "upload", fragment })),
+  loadFiles: (services, pending, body) =>
+    askReplica(services, pending, body, (fragment) => ({ ...body, kind: "load", fragment })),
   createTable: ({ tableChanges }, pending, body, context) => tableChanges.createTable(pending, body, context),
   alterTable: ({ tableChanges }, pending, body, context) => tableChanges.alterTable(pending, body, context),
   dropTable({ tableChanges, drains }, pending, body, context) {

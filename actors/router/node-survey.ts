@@ -1,8 +1,10 @@
 // Sends a request to every live node and collects the replies until a timeout. Nodes that do not reply are reported.
+// A request to a single node is relayed with its reply.
 
 import { decodePeerAnswer, type PeerAnswer, type PeerRequest } from "../../src/api/protocol/peer.js";
 import { type AskOutcome, type Effect, type Effects, none, type Ticket } from "../../src/base/kernel/effect.js";
 import { fault } from "../../src/base/kernel/fault.js";
+import { isFields } from "../../src/base/kernel/fields.js";
 import { rejected } from "../../src/base/kernel/rejected.js";
 import type { Tickets } from "../../src/base/kernel/tickets.js";
 import { type NodeId, subjects } from "../../src/base/names/subjects.js";
@@ -19,6 +21,7 @@ type Done = (answers: readonly NodeReply[], silent: readonly NodeId[]) => Effect
 
 export interface NodeSurvey {
   ask(pending: PendingRequest, body: PeerRequest, done: Done): Effects;
+  relay(pending: PendingRequest, node: NodeId, body: PeerRequest): Effects;
   answered(ticket: Ticket, outcome: AskOutcome): Effects | undefined;
 }
 
@@ -37,7 +40,13 @@ export function createNodeSurvey(
   askTimeoutMs: number,
 ): NodeSurvey {
   const asked = new Map<Ticket, { readonly survey: Survey; readonly node: NodeId }>();
+  const relayed = new Map<Ticket, PendingRequest>();
   return {
+    relay(pending, node, body) {
+      const ticket = tickets.next();
+      relayed.set(ticket, pending);
+      return [{ kind: "ask", subject: subjects.peer(node), body, timeoutMs: pending.timeoutMs, ticket }];
+    },
     ask(pending, body, done) {
       const up = locations.views().flatMap((view) => [...view.nodes.values()].filter(({ state }) => state === "up"));
       const nodes = [...new Set(up.map(({ id }) => id))];
@@ -50,6 +59,12 @@ export function createNodeSurvey(
       });
     },
     answered(ticket, outcome) {
+      const pending = relayed.get(ticket);
+      relayed.delete(ticket);
+      if (pending !== undefined)
+        return outcome.kind === "answer" && isFields(outcome.body)
+          ? tracker.reply(pending, outcome.body)
+          : tracker.reject(pending, fault("UNAVAILABLE", "the node does not answer; try again"));
       const ask = asked.get(ticket);
       if (ask === undefined) return undefined;
       asked.delete(ticket);

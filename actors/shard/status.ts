@@ -58,7 +58,7 @@ export function positionOf(replica: Replica, busy: number): ReplicaPosition {
     epoch,
     hash,
     partial: !isCompleteReplica(replica),
-    sparse: isSparse(replica),
+    sparse: isSparse(replica) || (replica.isLoading && isConsistent(replica)),
   };
   return busy > 0 ? { ...position, busy } : position;
 }

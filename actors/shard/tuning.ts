@@ -130,6 +130,11 @@ export const shardTuning = {
   merges: {
     awaitMs: 3000,
   },
+  bulkLoads: {
+    pollMs: 50,
+    /** The fragment serves no request while its replicas attach their files. */
+    timeoutMs: 10_000,
+  },
   indexBuilds: {
     rowsPerSlice: 256,
     sliceEveryMs: 5,

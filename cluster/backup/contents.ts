@@ -6,12 +6,17 @@
 
 import type { Hash } from "../../src/base/kernel/hash.js";
 import { pack } from "../../src/base/kernel/msgpack.js";
+import type { KeyedTable } from "../../src/data/table/key.js";
 import type { Row } from "../client/index.js";
 import { loadHash } from "../platform/hash.js";
+import { checkpointRows } from "./checkpoints/rows.js";
+import type { Checkpoints } from "./checkpoints/source.js";
+import type { PartLocator } from "./checkpoints/stored-files.js";
 import { damaged } from "./faults.js";
-import type { Backup, FileEntry, TableEntry } from "./manifest.js";
+import type { Backup, Definition, FileEntry, TableEntry } from "./manifest.js";
 import { type BackupRecord, readRecords } from "./record-file.js";
 import { type UpdateReceiver, withoutUpdates } from "./saved-updates.js";
+import { pathIn } from "./storage/location.js";
 
 /** Row count and sum of row hashes. */
 export class Digest {
@@ -56,7 +61,10 @@ type Rows = AsyncGenerator<readonly Row<object>[]>;
 
 /** A copy of a table, and the changes since the copy began. */
 export interface History {
+  readonly table: KeyedTable & { readonly name: string };
   readonly folder: string;
+  /** The row files hold the rows outside these. */
+  readonly checkpoints?: Checkpoints | undefined;
   readonly rowFiles: readonly FileEntry[];
   /** An upper bound. */
   readonly changeCount: number;
@@ -66,19 +74,34 @@ export interface History {
 /** A million short keys take roughly 150 MB. */
 const changesPerShare = 2_000_000;
 
-/** Yields the table's rows as of the last part, in blocks. */
-export async function* contentsOf(parts: readonly Part[], onUpdates?: UpdateReceiver): Rows {
-  const [first] = parts;
-  if (first === undefined) return;
+export function keyedTableOf({ name, partitioning, key: { partition, sort } }: Definition): History["table"] {
+  return { name, partitioning, key: sort === undefined ? { partition } : { partition, sort } };
+}
+
+/** Finds the parts that the backup in `folder` lists. */
+export function locatorOf(chain: readonly Backup[], folder: string): PartLocator {
+  return ({ name, backup }) => pathIn(chain.find(({ manifest }) => manifest.id === backup)?.folder ?? folder, name);
+}
+
+/** The table as of the last backup of the chain, which must have it. */
+export function historyOf(chain: readonly Backup[], table: string): History {
+  const parts = partsOf(chain, table);
+  const { folder, entry: first } = parts[0] as Part;
   const files = parts.flatMap(({ folder, entry }) => filesOf(entry, "changes").map((file) => ({ folder, file })));
-  const history: History = {
-    folder: first.folder,
-    rowFiles: filesOf(first.entry, "rows"),
+  return {
+    table: keyedTableOf(first),
+    folder,
+    checkpoints: first.checkpoints && { list: first.checkpoints, pathOf: locatorOf(chain, folder) },
+    rowFiles: filesOf(first, "rows"),
     changeCount: files.reduce((sum, { file }) => sum + file.records, 0),
     async *changes() {
       for (const { folder, file } of files) yield* readRecords(folder, file);
     },
   };
+}
+
+/** Yields the table's rows in blocks. */
+export async function* contentsOf(history: History, onUpdates?: UpdateReceiver): Rows {
   yield* withoutUpdates(latestRows(history, await loadHash()), onUpdates);
 }
 
@@ -98,7 +121,13 @@ export async function* latestRows(history: History, hash: Hash, perShare = chang
     yield* rowsOfShare(history, (id) => shares === 1 || hash.h32(Buffer.from(id, "latin1")) % shares === share);
 }
 
-async function* rowsOfShare({ folder, rowFiles, changes }: History, isInShare: (id: string) => boolean): Rows {
+async function* copiedRows({ table, folder, rowFiles, checkpoints }: History): Rows {
+  if (checkpoints !== undefined) yield* checkpointRows(table, checkpoints);
+  for (const file of rowFiles) for await (const block of readRecords(folder, file)) yield block.filter(isRow);
+}
+
+async function* rowsOfShare(history: History, isInShare: (id: string) => boolean): Rows {
+  const { changes } = history;
   const latest = new Map<string, { readonly version: number; readonly ordinal: number }>();
   let ordinal = 0;
   for await (const block of changes()) {
@@ -109,14 +138,13 @@ async function* rowsOfShare({ folder, rowFiles, changes }: History, isInShare: (
     }
     yield [];
   }
-  for (const file of rowFiles)
-    for await (const block of readRecords(folder, file))
-      yield block.filter(isRow).filter(({ key, version }) => {
-        const id = keyId(key);
-        if ((latest.get(id)?.version ?? version) < version)
-          throw damaged(file.name, "a row is newer than its last change");
-        return isInShare(id) && !latest.has(id);
-      });
+  for await (const block of copiedRows(history))
+    yield block.filter(({ key, version }) => {
+      const id = keyId(key);
+      if ((latest.get(id)?.version ?? version) < version)
+        throw damaged(history.folder, "a row is newer than its last change");
+      return isInShare(id) && !latest.has(id);
+    });
   ordinal = 0;
   for await (const block of changes())
     yield block

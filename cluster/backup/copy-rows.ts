@@ -1,16 +1,22 @@
-// Copies the rows of a table into backup files, in key order.
+// Copies the rows of a table into backup files, in key order. It skips the ranges that the copy has as checkpoints.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { PositionRange } from "../../src/data/table/table.js";
+import { rangeOf } from "../bulk/files/fragments.js";
 import { unlessAborted, withRetries } from "../bulk/retry.js";
 import { bulkPageRows } from "../bulk/row-reader.js";
+import { SkippingScan } from "../bulk/skipping-scan.js";
 import { type Client, FaultError, type Page, type ScanOptions } from "../client/index.js";
 import { forIteration } from "../client/partial-pages.js";
-import type { FileEntry } from "./manifest.js";
+import { loadHash } from "../platform/hash.js";
+import { tableReplaced } from "./faults.js";
+import type { Checkpoint, FileEntry } from "./manifest.js";
 import type { RateLimiter } from "./rate-limit.js";
 import { type FileNumbers, RecordWriter } from "./record-file.js";
 
 export interface RowCopy {
   readonly files: readonly FileEntry[];
+  readonly checkpoints?: readonly Checkpoint[] | undefined;
   /** Where the scan continues: undefined at its start, and null after its end. */
   readonly cursor?: string | null | undefined;
 }
@@ -41,12 +47,18 @@ export async function copyRows(
 ): Promise<RowCopy> {
   const { from, signal, maxBytes = Number.POSITIVE_INFINITY } = options;
   const writer = new RecordWriter(options.folder, table, "rows", [...(from?.files ?? [])], options.numbers);
-  let cursor = from?.cursor;
+  const { checkpoints = [] } = from ?? {};
+  const scan = from?.cursor === null ? undefined : await scanSkipping(client, table, checkpoints.map(rangeOf));
+  let cursor = from?.cursor === undefined ? scan?.firstCursor : from.cursor;
   let limit = cursor === undefined ? firstPageRows : bulkPageRows;
   let ahead: Promise<Page<object> | undefined> | undefined;
   try {
     for (let copied = 0; cursor !== null && copied < maxBytes; ) {
-      const page = await unlessAborted(ahead ?? readPage(client, table, cursor, limit, options), signal);
+      const read: Page<object> | undefined = await unlessAborted(
+        ahead ?? readPage(client, table, cursor, limit, options),
+        signal,
+      );
+      const page: Page<object> | undefined = read && (scan?.filter(read) ?? read);
       limit = Math.min(bulkPageRows, 2 * limit);
       // The node reads the next page while this one is encoded. The request leaves at the end of the turn.
       ahead = page?.cursor ? readPage(client, table, page.cursor, limit, options) : undefined;
@@ -62,7 +74,19 @@ export async function copyRows(
   } finally {
     await writer.finish();
   }
-  return { files: writer.files, cursor };
+  return { files: writer.files, cursor, ...(checkpoints.length > 0 && { checkpoints }) };
+}
+
+/** Undefined if there is nothing to skip. */
+export async function scanSkipping(
+  { admin }: Client,
+  name: string,
+  ranges: readonly PositionRange[],
+): Promise<SkippingScan | undefined> {
+  if (ranges.length === 0) return undefined;
+  const table = (await withRetries(() => admin.journalTables())).tables.find((one) => one.name === name);
+  if (table === undefined) throw tableReplaced(name);
+  return new SkippingScan(table, ranges, await loadHash());
 }
 
 /** Retries on retryable errors. Undefined if the cluster is still overloaded, which must not end a backup. */

@@ -5,7 +5,7 @@ import { storageOf } from "./storage/choice.js";
 import { probeName } from "./storage/s3-probe.js";
 
 /** A new volume has `lost+found`. The others are left by a backup that was killed before it had stored anything. */
-const incidental = /^(lost\+found|lock(\.\d+.*)?|(continuous|checkpoint)\.json\.new)$/;
+const incidental = /^(lost\+found|incoming|lock(\.\d+.*)?|(continuous|checkpoint)\.json\.new)$/;
 
 /** Creates the folder if necessary. Returns the names that keep it from being empty. */
 export async function openDestination(folder: string): Promise<string[]> {

@@ -11,6 +11,10 @@ export function refusal(why: string): FaultError {
   return new FaultError(fault("NOT_POSSIBLE", why));
 }
 
+export function tableReplaced(table: string): FaultError {
+  return refusal(`${table} was dropped, replaced or rolled back during the backup: back up again`);
+}
+
 export function otherWriter(path: string): FaultError {
   const why = `another backup is writing to ${path}: stop it, or choose another prefix`;
   return new FaultError(fault("CONFLICT", why, { isOtherWriter: true }));

@@ -9,7 +9,7 @@ import { emptyCatalog } from "./continuous/catalog.js";
 import { CommitOrder, type PendingWrites, type RowWrite } from "./continuous/commit-order.js";
 import { Journals, minPauseMs, type UpdatedTable } from "./continuous/journals.js";
 import { decodePending, encodePending } from "./continuous/pending.js";
-import { refusal } from "./faults.js";
+import { refusal, tableReplaced } from "./faults.js";
 import type { Bookmark, Manifest } from "./manifest.js";
 
 export interface FollowerOptions {
@@ -17,6 +17,8 @@ export interface FollowerOptions {
   readonly tables: readonly string[];
   /** Tables without a position in it are followed from now on. */
   readonly from: Omit<Bookmark, "pending"> & { readonly pending: string | undefined };
+  /** A table whose position has been trimmed when it is opened is followed from now on, too. */
+  readonly mayRestart?: boolean;
   readonly signal: AbortSignal;
   /** Must take the writes synchronously. Reading pauses until the promise resolves. */
   receive(writes: readonly RowWrite[]): Promise<void>;
@@ -28,6 +30,8 @@ const passTimeoutMs = 120_000;
 const cutTimeoutMs = 60_000;
 
 export class JournalFollower {
+  /** Why a table was restarted. */
+  readonly trimmed = new Map<string, string>();
   private readonly order: CommitOrder;
   private readonly journals: Journals;
   /** The source of each table, as of the first pass. */
@@ -45,8 +49,9 @@ export class JournalFollower {
     this.journals = new Journals(options.client, { ...catalog, positions, nextNumber }, this.order, {
       warn: () => undefined,
       onRead: () => this.passOn(),
-      onTrimmed: ({ name, valuesOf = name }) => {
-        if (options.tables.includes(valuesOf))
+      onTrimmed: ({ name, valuesOf = name }, why) => {
+        if (options.mayRestart === true && this.opened.size === 0) this.trimmed.set(valuesOf, why);
+        else if (options.tables.includes(valuesOf))
           this.failure ??= refusal(
             `the log no longer holds all changes of ${valuesOf}: take a full backup into a new folder`,
           );
@@ -146,10 +151,6 @@ export class JournalFollower {
     const all = journals.withIndexedTables(sources);
     return [...journals.sources.values()].some((one) => all.has(one.source) && journals.isBackedUp(one));
   }
-}
-
-export function tableReplaced(table: string): FaultError {
-  return refusal(`${table} was dropped, replaced or rolled back during the backup: back up again`);
 }
 
 /** The router that reads a journal may not know a table yet that another one has listed. */

@@ -13,8 +13,8 @@ import { storageOf } from "./storage/choice.js";
 import { absolute, pathIn, resolveBeside } from "./storage/location.js";
 import { Fence } from "./storage/storage.js";
 
-/** Format 3 is written, as for a catalog, only if the files hold the progress of range updates. */
-const backupFormats = [1, 3] as const;
+/** As for a catalog, format 3 is written only with the progress of range updates, and 4 only with checkpoints. */
+const backupFormats = [1, 3, 4] as const;
 export const manifestName = "manifest.json";
 
 const keyType = z.enum(["string", "number", "date", "bytes", "tuple", "any"]);
@@ -24,6 +24,32 @@ export const fileSchema = z.object({
   records: count,
   bytes: count,
   sha256: z.string(),
+});
+/** A file of a checkpoint, or a part of one. */
+export const partSchema = z.object({
+  name: z.string().regex(/^([A-Za-z0-9_-]+\.files\.\d{5,}\.bin|\d{8,}\.files)$/),
+  bytes: count,
+  sha256: z.string(),
+  /** The id of the earlier backup that holds it. */
+  backup: z.string().optional(),
+});
+/** The files of one replica, as RocksDB wrote them. They stand for the rows of their range. */
+export const checkpointSchema = z.object({
+  /** Positions in base64. */
+  from: z.string(),
+  to: z.string().nullable(),
+  node: z.string(),
+  rows: count,
+  /** Of the uncompressed rows. */
+  rowBytes: z.number(),
+  mayExpire: z.boolean(),
+  files: z.array(
+    z.object({
+      file: z.string().regex(/^[A-Za-z0-9][\w.-]*$/),
+      tag: z.string().optional(),
+      parts: z.array(partSchema),
+    }),
+  ),
 });
 export const definitionSchema = z.object({
   name: z.string(),
@@ -62,6 +88,7 @@ const table = definitionSchema.extend({
   full: z.boolean(),
   /** Row files, followed by change files. */
   files: z.array(fileSchema),
+  checkpoints: z.array(checkpointSchema).readonly().optional(),
   /** Row count and digest of the whole table, including earlier backups in the chain. */
   rows: count,
   digest: z.string(),
@@ -134,6 +161,8 @@ export type Definition = z.output<typeof definitionSchema>;
 export type SavedIndex = NonNullable<Definition["indexes"]>[number];
 export type TableEntry = z.output<typeof table>;
 export type FileEntry = z.output<typeof fileSchema>;
+export type Checkpoint = z.output<typeof checkpointSchema>;
+export type FilePart = z.output<typeof partSchema>;
 
 export type ClusterFiles = z.output<typeof clusterFilesSchema>;
 

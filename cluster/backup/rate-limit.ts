@@ -10,6 +10,8 @@ export interface RateLimiterClock {
 }
 
 export interface RateLimiter {
+  /** May be Infinity. */
+  readonly bytesPerS: number;
   /** Accounts for `bytes` and resolves once throughput is within the limit. */
   spend(bytes: number): Promise<void>;
 }
@@ -29,6 +31,7 @@ export function createRateLimiter(bytesPerS: number, clock: RateLimiterClock = r
   /** The time at which the bytes spent so far are within the limit. */
   let freeAtMs = clock.nowMs();
   return {
+    bytesPerS,
     async spend(bytes) {
       const nowMs = clock.nowMs();
       freeAtMs = Math.max(freeAtMs, nowMs - maxBurstMs) + (bytes / bytesPerS) * 1000;

@@ -17,6 +17,8 @@ const tableSchema = z.object({
   /** Of all rows to restore. */
   digest: z.string(),
   written: z.number(),
+  /** The ranges that were loaded as files. `written` then stays 0. */
+  loaded: z.array(z.object({ from: z.string(), to: z.string().nullable() })).optional(),
   isVerified: z.boolean(),
 });
 const schema = z.object({ format: z.literal(1), atMs: z.number().optional(), tables: z.array(tableSchema) });
@@ -72,7 +74,10 @@ export class RestoreCheckpoint {
   }
 
   /** Calls must not overlap. */
-  async update(name: string, progress: Partial<Pick<TableProgress, "written" | "isVerified">>): Promise<void> {
+  async update(
+    name: string,
+    progress: Partial<Pick<TableProgress, "written" | "loaded" | "isVerified">>,
+  ): Promise<void> {
     Object.assign(this.tables.get(name) ?? {}, progress);
     await this.save();
   }

@@ -32,8 +32,6 @@ export interface Selection extends SnapshotOptions {
   onProgress?(rows: number): void;
 }
 
-type Blocks = ReturnType<SavedTable["contents"]>;
-
 interface Target extends SavedTable {
   readonly options: TableOptions;
 }
@@ -80,15 +78,12 @@ export async function planRestore(
   const tables: TablePlan[] = [];
   for (const target of targets) {
     const { entry, options } = target;
-    const counters = [ofSaved.counter(entry.name, options), ofInForce.counter(options.name, options)];
+    const tallies = [
+      [ofSaved, entry.name],
+      [ofInForce, options.name],
+    ] as const;
     selection.onPhase?.(`rows of ${entry.name} checked`, target.expected?.rows);
-    const survey = await surveyTable(
-      { ...target, contents: (onUpdates) => withProgress(target.contents(onUpdates), selection) },
-      hash,
-      (row) => {
-        for (const count of counters) count(row);
-      },
-    );
+    const survey = await surveyTable(target, { ...selection, hash, tallies });
     tables.push({ ...target, ...survey });
   }
   if (selection.tenant !== undefined && tables.every(({ rows }) => rows === 0))
@@ -99,14 +94,6 @@ export async function planRestore(
   const quotas = { saved, inForce: inForce ?? [], names, existing, usage: ofSaved.usage, isWholeBackup };
   const { atMs, publications = [] } = snapshot;
   return { atMs, hash, tables, quotas, charged: ofInForce.usage, publications, notes };
-}
-
-async function* withProgress(blocks: Blocks, selection: Selection): Blocks {
-  for await (const block of blocks) {
-    selection.signal?.throwIfAborted();
-    selection.onProgress?.(block.length);
-    yield block;
-  }
 }
 
 function ofTenant(saved: readonly SavedTable[], { tenant, tables, folder }: Selection): readonly SavedTable[] {

@@ -7,7 +7,7 @@ import { withRetries } from "../bulk/retry.js";
 import { FaultError } from "../client/index.js";
 import { limitsText, planQuotas, type QuotaInputs, quotaNote, wouldFill } from "./quota-plan.js";
 import type { RestorePlan } from "./restore-plan.js";
-import type { RestoreRun } from "./restore-table.js";
+import type { RestoreRun } from "./restore-run.js";
 import { type CurrentQuota, readQuotas } from "./settings.js";
 
 type QuotaUpdate = Partial<Quota> & Pick<Quota, "group">;

@@ -1,34 +1,29 @@
-// Restores one table: creates it, writes its rows, and reads them back.
-// - Indexes are created before the first row if possible, so even a killed restore leaves no rows without them.
+// Restores one table: creates it, loads its large fragments as files, and writes the other rows and reads them back.
+// - Indexes are created before the first row if possible, so even a killed restore leaves no rows without them. Unique
+//   ones follow files, which cannot claim their values.
 // - A table that cannot be filled is dropped, unless the restore has a checkpoint.
 
 import { fault } from "../../src/base/kernel/fault.js";
 import type { Hash } from "../../src/base/kernel/hash.js";
 import { versionAfterBackup } from "../../src/control/ledger/first-lsn.js";
+import type { PositionRange } from "../../src/data/table/table.js";
+import { type FileWorkers, withWorkers } from "../bulk/files/workers.js";
 import { loadFragmentMap } from "../bulk/fragment-map.js";
 import { withRetries } from "../bulk/retry.js";
 import { type CheckedRow, createRowCheck } from "../bulk/row-check.js";
 import { bulkPageRows, readPages } from "../bulk/row-reader.js";
-import { compareRows, RowSorter } from "../bulk/row-sorter.js";
+import { RowSorter } from "../bulk/row-sorter.js";
 import { createRowWriter } from "../bulk/row-writer.js";
-import { type Client, FaultError, type Row } from "../client/index.js";
+import { compareRows } from "../bulk/sorted-runs.js";
+import { FaultError, type Row } from "../client/index.js";
+import { decodedRow } from "./checkpoints/rows.js";
 import { Digest } from "./contents.js";
+import { scanSkipping } from "./copy-rows.js";
 import type { SavedIndex } from "./manifest.js";
-import type { RateLimiter } from "./rate-limit.js";
-import type { RestoreCheckpoint } from "./restore-checkpoint.js";
+import { loadTable, mayLoad } from "./restore-files.js";
 import { hiddenTables, needsSplittable, type TablePlan } from "./restore-plan.js";
+import type { RestoreRun } from "./restore-run.js";
 import { updateWriter } from "./saved-updates.js";
-
-export interface RestoreRun {
-  readonly client: Client;
-  readonly hash: Hash;
-  readonly pace: RateLimiter | undefined;
-  readonly signal: AbortSignal | undefined;
-  readonly checkpoint?: RestoreCheckpoint | undefined;
-  phase(what: string, totalRows: number): void;
-  progress(rows: number): void;
-  note(text: string): void;
-}
 
 const maxRowsInFlight = 4000;
 /** With a unique index across fragments each batch is a large transaction; several at once are slower than one. */
@@ -45,12 +40,14 @@ export async function restoreTable(run: RestoreRun, plan: TablePlan): Promise<nu
   const { name } = plan.options;
   if (run.checkpoint?.tables.get(name)?.isVerified === true) return plan.expired;
   const written = new DigestsByExpiry(run.hash);
-  const expired = await createAndFill(run, plan, written);
+  const { expired, loaded } = await withWorkers(run.signal, (workers) => createAndFill(run, plan, written, workers));
   const found = new DigestsByExpiry(run.hash);
   const options = { limit: bulkPageRows, deadlineMs };
-  run.phase(`rows of ${name} verified`, plan.rows - expired);
+  run.phase(`rows of ${name} verified`, loaded.length === 0 ? plan.rows - expired : written.rows);
   try {
-    for await (const rows of readPages(run.client.table<object>(name), options, stallTimeoutMs, run.signal)) {
+    const scan = await scanSkipping(run.client, name, loaded);
+    const table = run.client.table<object>(name);
+    for await (const rows of readPages(scan?.over(table) ?? table, options, stallTimeoutMs, run.signal)) {
       run.progress(rows.length);
       const bytes = rows.reduce((sum, row) => sum + found.add(row), 0);
       await run.pace?.spend(bytes);
@@ -70,7 +67,17 @@ export async function restoreTable(run: RestoreRun, plan: TablePlan): Promise<nu
   throw new FaultError(fault("INTERNAL", why));
 }
 
-async function createAndFill(run: RestoreRun, plan: TablePlan, written: DigestsByExpiry): Promise<number> {
+interface Filled {
+  readonly expired: number;
+  readonly loaded: readonly PositionRange[];
+}
+
+async function createAndFill(
+  run: RestoreRun,
+  plan: TablePlan,
+  written: DigestsByExpiry,
+  workers: FileWorkers,
+): Promise<Filled> {
   const { options, entry, violations } = plan;
   const { indexes = [] } = entry;
   const isNew = run.checkpoint?.tables.has(options.name) !== true;
@@ -86,12 +93,18 @@ async function createAndFill(run: RestoreRun, plan: TablePlan, written: DigestsB
     // An interrupted run may have set the schema already, and older rows may violate it.
     if (entry.schema && !isNew) await setSchema(run, options.name, null);
     const valid = indexes.filter(({ name }) => !violations.has(name));
-    if (!plan.defersIndexes) for (const index of valid) await createIndex(run, plan, index);
-    const expired = await writeRows(run, plan, written);
-    if (plan.defersIndexes) for (const index of valid) await createIndex(run, plan, index);
+    const loads = await mayLoad(run, plan, workers);
+    const isDeferred = ({ unique }: SavedIndex): boolean => (loads ? unique !== null : plan.defersIndexes);
+    for (const index of valid) if (!isDeferred(index)) await createIndex(run, plan, index);
+    const filled = loads
+      ? await loadTable(run, plan, workers, (rows) =>
+          writeRows(run, plan, noted(rows, written), { isResumable: false }),
+        )
+      : { loaded: [], expired: await writeAll(run, plan, written) };
+    for (const index of valid) if (isDeferred(index)) await createIndex(run, plan, index);
     for (const index of indexes) if (violations.has(index.name)) await tryViolatedIndex(run, plan, index);
     if (entry.schema) await setSchema(run, options.name, entry.schema);
-    return expired;
+    return filled;
   } catch (error) {
     await discard(run, options.name);
     throw error;
@@ -140,8 +153,28 @@ export function violationNote({ options, violations }: TablePlan, index: string)
   return `unique index ${index} of ${options.name} is left out (${violations.get(index)}); correct the rows and create it again`;
 }
 
-async function writeRows(run: RestoreRun, plan: TablePlan, digests: DigestsByExpiry): Promise<number> {
-  const { client, hash, signal, checkpoint } = run;
+function writeAll(run: RestoreRun, plan: TablePlan, digests: DigestsByExpiry): Promise<number> {
+  const { name } = plan.options;
+  run.phase(`rows of ${name} written`, plan.rows - (run.checkpoint?.tables.get(name)?.written ?? 0));
+  return writeRows(run, plan, inRestoreOrder(checkedRows(run, plan, digests), run.signal), { isResumable: true });
+}
+
+async function* noted(blocks: Blocks, digests: DigestsByExpiry): Blocks {
+  for await (const block of blocks) {
+    for (const row of block) digests.add(decodedRow(row));
+    yield block;
+  }
+}
+
+/** Returns the number of rows that had expired. */
+async function writeRows(
+  run: RestoreRun,
+  plan: TablePlan,
+  blocks: Blocks,
+  { isResumable }: { readonly isResumable: boolean },
+): Promise<number> {
+  const { client, hash, signal } = run;
+  const checkpoint = isResumable ? run.checkpoint : undefined;
   const { name } = plan.options;
   const map = await withRetries(() => loadFragmentMap(client, plan.options, hash));
   const inFlightRows = hiddenTables(plan) > 0 ? maxUniqueRowsInFlight : maxRowsInFlight;
@@ -155,11 +188,10 @@ async function writeRows(run: RestoreRun, plan: TablePlan, digests: DigestsByExp
   const abort = (): void => writer.abort(signal?.reason ?? new Error("the restore has ended"));
   signal?.throwIfAborted();
   signal?.addEventListener("abort", abort);
-  run.phase(`rows of ${name} written`, plan.rows - skipped);
   let count = 0;
   let savedMs = performance.now();
   try {
-    for await (const block of inRestoreOrder(checkedRows(run, plan, digests), signal)) {
+    for await (const block of blocks) {
       const remaining = block.filter(() => ++count > skipped);
       for (const row of remaining) {
         await run.pace?.spend(row.position.length + row.doc.length);
@@ -208,6 +240,7 @@ async function discard({ client, note, checkpoint }: RestoreRun, table: string):
 
 /** Digests of keys, documents and expiry times, by hour of expiry, so that rows may expire during the comparison. */
 class DigestsByExpiry {
+  rows = 0;
   private readonly hours = new Map<number, Digest>();
 
   constructor(private readonly hash: Hash) {}
@@ -217,6 +250,7 @@ class DigestsByExpiry {
     const hour = Math.floor((expiresAt?.getTime() ?? Number.POSITIVE_INFINITY) / hourMs);
     const digest = this.hours.get(hour) ?? new Digest(this.hash);
     this.hours.set(hour, digest);
+    this.rows++;
     return digest.add({ key, doc: expiresAt === undefined ? doc : [doc, expiresAt] });
   }
 

@@ -12,7 +12,8 @@ import { createRateLimiter } from "./rate-limit.js";
 import { RestoreCheckpoint } from "./restore-checkpoint.js";
 import { planRestore, type RestorePlan, type Selection, type TablePlan } from "./restore-plan.js";
 import { restoreQuotas, withQuotasSuspended } from "./restore-quotas.js";
-import { type RestoreRun, restoreTable, violationNote } from "./restore-table.js";
+import type { RestoreRun } from "./restore-run.js";
+import { restoreTable, violationNote } from "./restore-table.js";
 import { readPublications, supervisorAttempts } from "./settings.js";
 
 export interface CheckOptions extends Selection {

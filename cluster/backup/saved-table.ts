@@ -3,6 +3,7 @@
 import type { TenantKey } from "../../src/data/table/table.js";
 import { tenantOfKey } from "../../src/data/table/tenant.js";
 import type { Row } from "../client/index.js";
+import type { History } from "./contents.js";
 import type { Definition, Manifest } from "./manifest.js";
 import type { UpdateReceiver } from "./saved-updates.js";
 
@@ -15,6 +16,8 @@ export interface SavedTable {
   readonly expected?: { readonly rows: number; readonly digest: string } | undefined;
   /** Throws if the table cannot be restored as of the snapshot's time. */
   check?(): void;
+  /** Set if the table has checkpoints and all its rows are wanted. */
+  readonly files?: History | undefined;
   /** Yields the rows in blocks, and passes on the progress of range updates. Damage may be detected only at the end. */
   contents(onUpdates?: UpdateReceiver): AsyncIterable<readonly Row<object>[]>;
 }
@@ -29,6 +32,7 @@ export function onlyTenant(table: SavedTable, tenantKey: TenantKey, tenant: stri
   return {
     ...table,
     expected: undefined,
+    files: undefined,
     async *contents(onUpdates) {
       for await (const block of table.contents(onUpdates))
         yield block.filter(({ key }) => tenantOfKey(tenantKey, key) === tenant);

@@ -32,7 +32,7 @@ export function updateRecord({ id, name }: Owner, record: BackupRecord): BackupR
   return { ...record, key, doc: record.doc && { origin: { id, name }, ...record.doc } };
 }
 
-function isUpdate({ key }: Pick<BackupRecord, "key">): boolean {
+export function isUpdate({ key }: Pick<BackupRecord, "key">): boolean {
   return Array.isArray(key) && key[0] === null;
 }
 

@@ -3,6 +3,7 @@
 import { pack } from "../../src/base/kernel/msgpack.js";
 import { ownedKeys, type Quota } from "../../src/control/quota/quota.js";
 import { toBase64 } from "../../src/data/query/base64.js";
+import type { LoadResult } from "../bulk/files/loader.js";
 import { withRetries } from "../bulk/retry.js";
 import { type Client, FaultError, type FragmentInfo, type TableInfo } from "../client/index.js";
 import type { JournalTable } from "../client/journal.js";
@@ -100,6 +101,18 @@ export async function readPublications(client: Client): Promise<Manifest["public
     if (error instanceof FaultError) return undefined;
     throw error;
   }
+}
+
+/** What a user should know after a load of files. */
+export async function loadNotes(client: Client, table: string, { rows, obstacle }: LoadResult): Promise<string[]> {
+  const backups = rows === 0 ? [] : await client.cluster.backups().catch(() => []);
+  return [
+    ...(obstacle === undefined ? [] : [`part of ${table} is written row by row, which is slower: ${obstacle}`]),
+    ...backups.map(
+      ({ name }) =>
+        `${table} was loaded as files, so in the backup ${name} it has a gap until it has been copied again`,
+    ),
+  ];
 }
 
 async function ifSupported<T>(request: () => Promise<T>): Promise<T | undefined> {

@@ -3,7 +3,7 @@
 import { fault } from "../../src/base/kernel/fault.js";
 import type { Hash } from "../../src/base/kernel/hash.js";
 import { FaultError } from "../client/index.js";
-import { contentsOf, partsOf } from "./contents.js";
+import { contentsOf, historyOf } from "./contents.js";
 import { readCatalog } from "./continuous/catalog.js";
 import { timeText } from "./continuous/coverage.js";
 import { snapshotAt } from "./continuous/point.js";
@@ -54,12 +54,16 @@ async function ordinarySnapshot(folder: string, atMs: number | undefined): Promi
   const { tables = [], beganMs = 0, cut, quotas, publications } = chain.at(-1)?.manifest ?? {};
   if (atMs !== undefined)
     throw refusal(`${folder} is not a continuous backup and holds only ${timeText(cut?.toMs ?? 0)}: omit --at`);
-  const saved = tables.map((entry) => ({
-    entry,
-    lastLsn: Math.max(0, ...entry.marks.map(({ lsn }) => lsn)),
-    lastLsnMs: beganMs,
-    expected: entry,
-    contents: (onUpdates?: UpdateReceiver) => contentsOf(partsOf(chain, entry.name), onUpdates),
-  }));
+  const saved = tables.map((entry) => {
+    const history = historyOf(chain, entry.name);
+    return {
+      entry,
+      lastLsn: Math.max(0, ...entry.marks.map(({ lsn }) => lsn)),
+      lastLsnMs: beganMs,
+      expected: entry,
+      files: history.checkpoints && history,
+      contents: (onUpdates?: UpdateReceiver) => contentsOf(history, onUpdates),
+    };
+  });
   return { tables: saved, quotas, publications };
 }

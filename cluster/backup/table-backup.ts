@@ -12,8 +12,8 @@ import type { JournalPosition } from "./continuous/catalog.js";
 import { updateDecoder, writeDecoder } from "./continuous/change-writer.js";
 import type { RowWrite } from "./continuous/commit-order.js";
 import { identifyCluster } from "./continuous/journals.js";
-import { refusal } from "./faults.js";
-import { JournalFollower, tableReplaced } from "./journal-follower.js";
+import { refusal, tableReplaced } from "./faults.js";
+import { JournalFollower } from "./journal-follower.js";
 import type { Bookmark, Definition, FileEntry, Manifest, TableEntry } from "./manifest.js";
 import { type BackupRecord, type FileNumbers, RecordWriter } from "./record-file.js";
 import { readUpdates } from "./saved-updates.js";
@@ -31,6 +31,8 @@ export interface TableBackupOptions {
 export interface Progress {
   readonly tables: readonly TableCheckpoint[];
   readonly bookmark?: Bookmark | undefined;
+  /** It is that of the previous backup, rather than of an interrupted run. */
+  readonly isPrevious?: boolean;
 }
 
 export interface TableBackup {
@@ -42,7 +44,11 @@ export interface TableBackup {
 /** An incremental backup continues from the previous one as from a checkpoint that has no rows left to copy. */
 export function progressAfter({ tables, bookmark }: Manifest): Progress {
   const copy = { files: [], cursor: null };
-  return { tables: tables.map(({ name }) => ({ table: name, full: false, copy, changes: [] })), bookmark };
+  return {
+    tables: tables.map(({ name }) => ({ table: name, full: false, copy, changes: [] })),
+    bookmark,
+    isPrevious: true,
+  };
 }
 
 export class TableBackups {
@@ -64,7 +70,13 @@ export class TableBackups {
     const positions = verifiable.filter(({ name, id }) => isSameCluster && ids.get(name) === id);
     for (const { name, source } of positions) bySource.set(source, await this.begin(name, states.get(name)));
     const from = { clusterCreatedMs, positions, pending: saved.bookmark?.pending };
-    const follower = new JournalFollower({ ...options, tables: names, from, receive: (all) => this.receive(all) });
+    const follower = new JournalFollower({
+      ...options,
+      tables: names,
+      from,
+      mayRestart: saved.isPrevious === true,
+      receive: (all) => this.receive(all),
+    });
     const sources = await follower.open();
     for (const { name, source } of positions)
       if (sources.get(name) !== source) await bySource.get(source)?.buffer.close();
@@ -79,7 +91,12 @@ export class TableBackups {
       const why = verifiable.some((one) => one.name === name)
         ? "was replaced or rolled back after the previous backup"
         : "can be checked against a previous backup only if both are of cluster version 4";
-      options.onWarning?.(`${name} ${why}, so it is copied in full`);
+      const trimmed = follower.trimmed.get(name);
+      options.onWarning?.(
+        trimmed === undefined
+          ? `${name} ${why}, so it is copied in full`
+          : `${name} is copied again, because ${trimmed}`,
+      );
     }
     this.follower = follower;
     return follower;
@@ -100,8 +117,18 @@ export class TableBackups {
   /** The table's entry in the manifest, without its digest. Call it after the cut. */
   async entryOf({ state, buffer }: TableBackup, definition: Definition, { positions }: Bookmark): Promise<TableEntry> {
     const cursor = positions.find(({ name }) => name === state.table)?.cursor ?? "";
+    const { checkpoints } = state.copy;
     const files = [...state.copy.files, ...(await buffer.flush())];
-    return { ...definition, cursor, marks: [...this.marksIn(cursor)], full: state.full, files, rows: 0, digest: "" };
+    return {
+      ...definition,
+      cursor,
+      marks: [...this.marksIn(cursor)],
+      full: state.full,
+      files,
+      ...(checkpoints && { checkpoints }),
+      rows: 0,
+      digest: "",
+    };
   }
 
   async close(): Promise<void> {

@@ -1,11 +1,13 @@
 // Takes an online backup. The journals are followed from before the first row is read until a commit time (the cut) after
 // the last. Rows and changes together reproduce the tables at the cut.
 // - Every write acknowledged before the cut begins is included, and no transaction is included in part.
-// - The manifest is written only after all files have been read back and their digests computed.
+// - The manifest is written only after all files have been verified and the digests computed.
 // - Reads are limited to `rateBytes` per second, and memory does not grow with the rows or changes.
 // - A checkpoint is written after each step, from which an interrupted backup can continue.
 
 import { randomUUID } from "node:crypto";
+import { estimateRows } from "../bulk/files/fragments.js";
+import { FileWorkers, withWorkers } from "../bulk/files/workers.js";
 import { withRetries } from "../bulk/retry.js";
 import { createRowCheck, type RowCheck, type SourceRow } from "../bulk/row-check.js";
 import type { Client } from "../client/index.js";
@@ -19,17 +21,17 @@ import {
   removeUnlisted,
   writeCheckpoint,
 } from "./backup-checkpoint.js";
+import { countRows, withTable } from "./checkpoints/table.js";
 import { copyCluster } from "./cluster/copy.js";
-import { contentsOf, Digest, partsOf } from "./contents.js";
+import { contentsOf, Digest, type History, historyOf } from "./contents.js";
 import { identifyCluster } from "./continuous/journals.js";
-import { copyRows } from "./copy-rows.js";
+import { CopySteps } from "./copy-steps.js";
 import { notEmpty, openDestination } from "./destination.js";
 import { refusal } from "./faults.js";
 import type { JournalFollower } from "./journal-follower.js";
 import {
   type Backup,
   type Definition,
-  type FileEntry,
   type Manifest,
   manifestName,
   readChain,
@@ -37,7 +39,7 @@ import {
   type TableEntry,
   writeManifest,
 } from "./manifest.js";
-import { createRateLimiter, type RateLimiter } from "./rate-limit.js";
+import { createRateLimiter } from "./rate-limit.js";
 import { FileNumbers } from "./record-file.js";
 import { definitionOf, settingsOf } from "./settings.js";
 import { absolute, isInBucket, pathBeside } from "./storage/location.js";
@@ -58,7 +60,7 @@ export interface BackupOptions {
   /** How many bytes of rows are copied between two checkpoints. Half as many bytes of changes are buffered. */
   readonly stepBytes?: number;
   readonly signal?: AbortSignal;
-  onPhase?(what: string): void;
+  onPhase?(what: string, totalRows?: number): void;
   onProgress(rows: number): void;
   /** Reports a warning to the user. */
   onWarning?(text: string): void;
@@ -98,12 +100,12 @@ async function writeBackup(
   const checkpoint = checkpointFor(options, before.at(-1), await readCheckpoint(folder, fence), names);
   if (isInBucket(folder)) await probeConditions(folder);
   await writeCheckpoint(folder, checkpoint, fence);
-  const draft = checkpoint.draft ?? (await readTables(client, options, checkpoint, before.at(-1), fence));
+  const draft = checkpoint.draft ?? (await readTables(client, options, checkpoint, before, fence));
   await writeCheckpoint(folder, { ...checkpoint, tables: [], bookmark: undefined, draft }, fence);
   // A run that has finished has removed its checkpoint, and with it the fence.
   if (((await readManifest(folder))?.id ?? draft.id) !== draft.id) throw notEmpty(folder, manifestName);
   await removeUnlisted(folder, draft);
-  const manifest = await withDigests(before, { folder, manifest: draft }, options);
+  const manifest = await withDigests(before, { folder, manifest: draft }, options, checkpoint.runs === 1);
   await writeManifest(folder, manifest);
   await removeCheckpoint(folder);
   return manifest;
@@ -134,9 +136,10 @@ async function readTables(
   client: Client,
   options: BackupOptions,
   checkpoint: BackupCheckpoint,
-  last: Backup | undefined,
+  before: readonly Backup[],
   fence: Fence,
 ): Promise<Manifest> {
+  const last = before.at(-1);
   const { folder, stepBytes = defaultStepBytes } = options;
   const names = await chosen(client, options.tables);
   const bufferBytes = stepBytes / 2 / Math.min(maxBufferShares, names.size);
@@ -144,16 +147,18 @@ async function readTables(
   const signal = AbortSignal.any([ended.signal, options.signal ?? ended.signal]);
   const numbers = new FileNumbers(checkpoint.runs ?? 1);
   const backups = new TableBackups({ ...options, client, hash: await loadHash(), numbers, bufferBytes, signal });
+  const workers = new FileWorkers(signal);
+  const pace = createRateLimiter(options.rateBytes);
+  const steps = new CopySteps(backups.tables, { ...options, client, workers, numbers, pace, stepBytes, before });
   try {
     const saved = checkpoint.tables.length > 0 || last === undefined ? checkpoint : progressAfter(last.manifest);
     const follower = await backups.open([...names], saved);
-    options.onPhase?.("rows copied");
-    const pace = createRateLimiter(options.rateBytes);
+    options.onPhase?.("rows copied", await rowsToCopy(client, backups.tables));
     for (;;) {
       const progress = { tables: await backups.checkpoint(), bookmark: follower.bookmark() };
       const isComplete = await follower.during(async (signal) => {
         await writeCheckpoint(folder, { ...checkpoint, ...progress }, fence);
-        return copyStep(client, backups.tables, { ...options, signal, numbers }, pace);
+        return steps.next(signal);
       });
       if (isComplete) break;
       await follower.catchUp();
@@ -166,7 +171,11 @@ async function readTables(
     const newName = (): string => `${String(numbers.next("cluster")).padStart(8, "0")}.cluster`;
     const cluster = options.tables === undefined && { cluster: await copyCluster({ client, folder, newName, warn }) };
     return {
-      format: follower.updatedTables().size > 0 ? 3 : 1,
+      format: cut.tables.some(({ checkpoints }) => checkpoints !== undefined)
+        ? 4
+        : follower.updatedTables().size > 0
+          ? 3
+          : 1,
       ...identity,
       ...(isInBucket(folder) && { location: absolute(folder) }),
       ...cut,
@@ -174,29 +183,15 @@ async function readTables(
     };
   } finally {
     ended.abort();
-    await backups.close();
+    await workers.close();
+    await Promise.all([steps.close(), backups.close()]);
   }
 }
 
-/** Copies the rows between two checkpoints. Returns true if there were fewer than that. */
-async function copyStep(
-  client: Client,
-  tables: readonly TableBackup[],
-  options: BackupOptions & { readonly numbers: FileNumbers },
-  pace: RateLimiter,
-): Promise<boolean> {
-  let maxBytes = options.stepBytes ?? defaultStepBytes;
-  for (const { state } of tables) {
-    const from = state.copy;
-    state.copy = await copyRows(client, state.table, { ...options, from, maxBytes }, pace);
-    maxBytes -= bytesOf(state.copy.files) - bytesOf(from.files);
-    if (maxBytes <= 0) return false;
-  }
-  return true;
-}
-
-function bytesOf(files: readonly FileEntry[]): number {
-  return files.reduce((sum, { bytes }) => sum + bytes, 0);
+/** An estimate for the time remaining. Undefined if the cluster gives none. */
+async function rowsToCopy(client: Client, tables: readonly TableBackup[]): Promise<number | undefined> {
+  const fresh = tables.filter(({ state }) => state.copy.cursor !== null).map(({ state }) => state.table);
+  return estimateRows(client, fresh);
 }
 
 async function cutTables(
@@ -238,17 +233,42 @@ function rejectionOf(check: RowCheck, row: SourceRow): string | undefined {
   }
 }
 
+/** `isFresh`: the checksums of the checkpoints have just been computed from the stored files. */
+async function digestOfFiles(
+  history: History,
+  options: BackupOptions,
+  isFresh: boolean,
+): Promise<Pick<TableEntry, "rows" | "digest">> {
+  const hash = await loadHash();
+  return withWorkers(options.signal, (workers) =>
+    withTable(history, { workers, hash, verifies: !isFresh }, async ({ source, digest }) => {
+      const { rows } = await countRows(workers, source, { opensAll: !isFresh, onProgress: options.onProgress });
+      return { rows, digest };
+    }),
+  );
+}
+
 /** Fills in row counts and digests by reading all files of the chain. */
-async function withDigests(before: readonly Backup[], backup: Backup, options: BackupOptions): Promise<Manifest> {
+async function withDigests(
+  before: readonly Backup[],
+  backup: Backup,
+  options: BackupOptions,
+  isFirstRun: boolean,
+): Promise<Manifest> {
   const hash = await loadHash();
   const pace = createRateLimiter(options.rateBytes * verifyRateFactor);
   const tables: TableEntry[] = [];
   options.onPhase?.("rows verified");
   for (const entry of backup.manifest.tables) {
+    const history = historyOf([...before, backup], entry.name);
+    if (history.checkpoints !== undefined) {
+      tables.push({ ...entry, ...(await digestOfFiles(history, options, isFirstRun && entry.full)) });
+      continue;
+    }
     const digest = new Digest(hash);
     const check = createRowCheck(tableOptionsOf(entry, entry.name, hash), hash, entry.name);
     let problem: string | undefined;
-    for await (const block of contentsOf(partsOf([...before, backup], entry.name))) {
+    for await (const block of contentsOf(history)) {
       options.signal?.throwIfAborted();
       options.onProgress(block.length);
       let bytes = 0;

@@ -3,7 +3,8 @@
 
 import { crc32 } from "node:zlib";
 import type { CheckedRow } from "./row-check.js";
-import { compareRows, type RowSorter } from "./row-sorter.js";
+import type { RowSorter } from "./row-sorter.js";
+import { compareRows } from "./sorted-runs.js";
 
 export class WriteOrder {
   /** A checksum of all positions, which determine the order. Undefined while that is the order of the file. */

@@ -173,6 +173,10 @@ export class Admin {
   savedUpdates(op: "exportUpdates" | "importUpdates", body: object): Promise<unknown> {
     return this.ask(op, body);
   }
+  /** @internal Used by backups, restores and imports, which validate the reply. */
+  replicaFiles(op: "describeFragment" | "offerFiles" | "acceptFiles" | "loadFiles", body: object): Promise<unknown> {
+    return this.ask(op, body);
+  }
   /** @internal Used by backups and restores, which validate the reply. */
   planning(
     op: "exportPlanning" | "importProfile" | "exportLoadHistory" | "importLoadHistory" | "rereadLoadHistory",

@@ -12,6 +12,7 @@ import { registeredProvider, tracingOf } from "../runtime/tracing/tracing.js";
 import { addressOf, type ConnectOptions } from "./address.js";
 import { createCall } from "./call.js";
 import { type Client, createClient } from "./client.js";
+import { connectedAddresses } from "./connected-address.js";
 import { checkDefaultDeadline, withDefaultDeadline } from "./default-deadline.js";
 import { type EdgeWorld, openEdgeWorld } from "./edge-world.js";
 import { openTenantWorld } from "./tenant-world.js";
@@ -203,6 +204,7 @@ export async function connect(options: string | ConnectOptions): Promise<Client>
         deadlineMs,
         isBackup,
       );
+      connectedAddresses.set(client, address.value);
       if (waitMs > 0) await untilServed(client, endMs);
       return client;
     } catch (error) {

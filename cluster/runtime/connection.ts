@@ -25,7 +25,7 @@ import { type NatsAddress, tlsOptionsOf } from "./nats-address.js";
 import { ClientCertificateError, connectNats, type ReadOptions } from "./nats-client.js";
 import type { Denied, Transport } from "./transport.js";
 
-export interface OpenConnectionOptions extends Pick<ReadOptions, "isDataProofOfLife"> {
+export interface OpenConnectionOptions extends Pick<ReadOptions, "isDataProofOfLife" | "reusesBuffers"> {
   readonly address: NatsAddress;
   /** Shown by the server in its list of connections. */
   readonly name: string;
@@ -67,12 +67,12 @@ const tenantCauses =
 
 export async function openConnection(options: OpenConnectionOptions): Promise<Result<Connection>> {
   try {
-    const { address, boundary = createBoundary(), isDataProofOfLife } = options;
+    const { address, boundary = createBoundary(), isDataProofOfLife, reusesBuffers } = options;
     const backoff = createBackoff();
     const onMalformed = (error: unknown): void => boundary.report("reading from NATS", error);
     const nats = await connectRetrying(
       natsOptionsOf(options, backoff),
-      { onMalformed, isDataProofOfLife },
+      { onMalformed, isDataProofOfLife, reusesBuffers },
       options.retryTimeoutsMs ?? defaultRetryTimeoutsMs,
     );
     // From now on, keep retrying: the server may reject the user only temporarily.

@@ -1,6 +1,8 @@
 // Splits the bytes from a NATS server into messages and other protocol lines, without allocating for a message that
 // lies within one chunk.
 
+import { KeptRest, type Rest } from "./frame-rest.js";
+
 /** The position of a message in `bytes`. The reader reuses this object. */
 export interface Frame {
   bytes: Buffer;
@@ -48,23 +50,24 @@ export class FrameReader {
   /** The start and end of each word of the current line. */
   private readonly bounds = new Int32Array(2 * maxWords);
   private words = 0;
-  /** The beginning of a line or message that continues in the next chunk. */
-  private readonly pieces: Buffer[] = [];
-  /** The bytes that this message lacks, or 0 if its first line is incomplete. */
+  /** The bytes that the unfinished message lacks, or 0 if its first line is incomplete. */
   private missing = 0;
 
-  constructor(private readonly handler: FrameHandler) {}
+  constructor(
+    private readonly handler: FrameHandler,
+    private readonly rest: Rest = new KeptRest(),
+  ) {}
 
   /** Throws on a malformed message, without delivering it. */
   read(chunk: Buffer): void {
-    if (this.pieces.length === 0) return this.scan(chunk);
+    if (this.rest.isEmpty) return this.scan(chunk);
     const taken = Math.min(chunk.length, this.missing > 0 ? this.missing : chunk.indexOf(lineFeed) + 1 || chunk.length);
-    this.pieces.push(chunk.subarray(0, taken));
+    this.rest.add(chunk.subarray(0, taken));
     if (taken < this.missing) {
       this.missing -= taken;
       return;
     }
-    this.scan(Buffer.concat(this.pieces.splice(0)));
+    this.scan(this.rest.take());
     if (taken < chunk.length) this.read(chunk.subarray(taken));
   }
 
@@ -86,7 +89,7 @@ export class FrameReader {
   }
 
   private keep(bytes: Buffer, from: number, missing: number): void {
-    this.pieces.push(bytes.subarray(from));
+    this.rest.add(bytes.subarray(from));
     this.missing = missing;
   }
 

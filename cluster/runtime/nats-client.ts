@@ -8,13 +8,14 @@
 
 import { once } from "node:events";
 import { writeSync } from "node:fs";
-import { createConnection, type Socket } from "node:net";
+import { createConnection, type OnReadOpts, type Socket } from "node:net";
 import { type ConnectionOptions, deferred, type NatsConnection, type ServerInfo } from "nats";
 import type { Server } from "nats/lib/nats-base-client/core.js";
 import { NatsConnectionImpl } from "nats/lib/nats-base-client/nats.js";
 import { ProtocolHandler } from "nats/lib/nats-base-client/protocol.js";
 import { NodeTransport, nodeResolveHost } from "nats/lib/src/node_transport.js";
 import { type Frame, FrameReader } from "./frame-reader.js";
+import { ReusedRest } from "./frame-rest.js";
 import { greetingOf } from "./greeting.js";
 import { ReceivedMessage } from "./received-message.js";
 import { SendBuffer } from "./send-buffer.js";
@@ -23,6 +24,11 @@ import { ServerWatch } from "./server-watch.js";
 export interface ReadOptions {
   /** Any received bytes count as the answer to a ping, which may itself be queued behind a flood of requests. */
   readonly isDataProofOfLife?: boolean | undefined;
+  /**
+   * A message's data may be overwritten by the next read from the socket. V8 counts buffers towards the heap, so new ones
+   * for a stream of large messages would cause a full collection several times a second.
+   */
+  readonly reusesBuffers?: boolean | undefined;
   /** The server's bytes were malformed. The connection is then reestablished. */
   onMalformed?(error: unknown): void;
 }
@@ -57,6 +63,7 @@ async function forwardStatus(nats: NatsConnectionImpl): Promise<void> {
 
 /** Each write is a system call and wakes the server. The library would write after 32 KiB. */
 const maxUnsentBytes = 256 * 1024;
+const reusedChunkBytes = 256 * 1024;
 const watchTickMs = 250;
 
 class CheckedProtocol extends ProtocolHandler {
@@ -117,7 +124,7 @@ class CheckedProtocol extends ProtocolHandler {
 
   /** Resolves when the server has accepted the login, which its first PONG shows. */
   private beginAttempt(): Promise<void> {
-    const socket = new SingleSocket();
+    const socket = new SingleSocket(this.reading.reusesBuffers === true);
     const login = deferred<void>();
     // The attempt may fail before the library waits for it.
     login.catch(() => undefined);
@@ -136,7 +143,10 @@ class CheckedProtocol extends ProtocolHandler {
   /** The library's parser, which is new for each attempt, receives only the lines between messages. */
   private readFrames(socket: SingleSocket): void {
     const { parser } = this;
-    const reader = new FrameReader({ message: (frame) => this.deliver(frame), line: parser.parse.bind(parser) });
+    const reader = new FrameReader(
+      { message: (frame) => this.deliver(frame), line: parser.parse.bind(parser) },
+      this.reading.reusesBuffers === true ? new ReusedRest() : undefined,
+    );
     parser.parse = (chunk: Buffer) => {
       this.watch.received();
       if (this.reading.isDataProofOfLife === true) this.heartbeats._reset();
@@ -164,6 +174,11 @@ class SingleSocket extends NodeTransport {
   onChunk: ((chunk: Buffer) => void) | undefined;
   certificateAlert: Error | undefined;
   private isAbandoned = false;
+  private isDirect = false;
+
+  constructor(private readonly reusesBuffer: boolean) {
+    super();
+  }
 
   /** Returns whether the socket has no bytes left to send. The stream takes the remainder, and reports any error. */
   writeDirectly(bytes: Uint8Array): boolean {
@@ -183,9 +198,20 @@ class SingleSocket extends NodeTransport {
 
   /** Keeps the socket from the start, so that `close` can also end an attempt that the network does not answer. */
   override async dial({ hostname, port }: { hostname: string; port: number }): Promise<Socket> {
-    this.socket = createConnection({ host: hostname, port, noDelay: true });
+    this.socket = createConnection({ host: hostname, port, noDelay: true, ...(this.reusesBuffer && this.reusing()) });
     await once(this.socket, "connect");
     return this.socket;
+  }
+
+  /** The library keeps its chunks, and so gets copies. TLS reads the socket in its own way. */
+  private reusing(): { readonly onread: OnReadOpts } {
+    const buffer = Buffer.allocUnsafeSlow(reusedChunkBytes);
+    const callback = (length: number): boolean => {
+      const chunk = buffer.subarray(0, length);
+      this.socket?.emit("data", this.isDirect ? chunk : Buffer.from(chunk));
+      return true;
+    };
+    return { onread: { buffer, callback } };
   }
 
   /** The library has no error listener while it loads certificates, so a reset would end the process. */
@@ -228,6 +254,7 @@ class SingleSocket extends NodeTransport {
   private readDirectly(): void {
     const { socket, onChunk } = this;
     if (onChunk === undefined || socket === undefined) return;
+    this.isDirect = true;
     socket.removeAllListeners("data").on("data", (chunk: Buffer) => {
       if (!this.done && !this.isAbandoned) onChunk(chunk);
     });

@@ -10,6 +10,7 @@ import { limits } from "../../src/base/config/limits.js";
 import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
 import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
 import { streams, subjects } from "../../src/base/names/subjects.js";
+import { snapshotPartsKept } from "../../src/control/ledger/capacity.js";
 import { withoutNotice } from "../../src/data/legacy/processes.js";
 import { rollupsKept } from "../../src/prediction/load/rollup.js";
 import type { Inbox } from "./inbox.js";
@@ -52,8 +53,6 @@ export const clusterIdKey = "cluster-id";
 
 const duplicateWindowNs = 120_000_000_000;
 const maxMessageBytes = limits.messageBytes;
-/** The previous snapshot must stay readable while its replacement is written. */
-const snapshotsKept = 64;
 const callTimeoutMs = 5000;
 const maxAttempts = 20;
 const pauseMs = 250;
@@ -68,7 +67,7 @@ export function wantedStreams(options: StreamsOptions): readonly StreamSpec[] {
       {
         name: streams.snapshot(partition),
         subjects: [subjects.snapshot(partition)],
-        maxPerSubject: snapshotsKept,
+        maxPerSubject: snapshotPartsKept,
         maxBytes: -1,
       },
     ]),

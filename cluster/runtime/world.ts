@@ -324,6 +324,12 @@ function performersOf({
         answer(actor, { kind: "answered", ticket, outcome: { kind: "answer", body } });
       });
     },
+    acceptUpload: (_actor, { name }) => spec.transfers?.accept(name),
+    findUpload(actor, { name, ticket }) {
+      void Promise.resolve(spec.transfers?.isReceived(name)).then((body) => {
+        answer(actor, { kind: "answered", ticket, outcome: { kind: "answer", body } });
+      });
+    },
     commit(actor, { writes, clears, ticket, soon, files }) {
       if (spec.store === undefined) throw new Error("this host has no store");
       const done =

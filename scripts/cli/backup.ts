@@ -3,6 +3,7 @@
 import { constants, setPriority } from "node:os";
 import type { Command } from "commander";
 import { readCheckpoint } from "../../cluster/backup/backup-checkpoint.js";
+import { partsIn } from "../../cluster/backup/checkpoints/stored-files.js";
 import { timeText } from "../../cluster/backup/continuous/coverage.js";
 import { type CheckOptions, checkRestore, type Restored, restoreBackup } from "../../cluster/backup/restore.js";
 import { checkClusterFiles, type RestoredSettings } from "../../cluster/backup/restore-cluster.js";
@@ -21,7 +22,6 @@ import { acting, addressFor, type CommonOptions, positive, withClient, withCommo
 import { atHelp, pastTime, withClockCheck } from "./time-argument.js";
 
 const MiB = 1024 * 1024;
-const defaultRate = 8;
 
 interface BackupFlags extends CommonOptions {
   readonly out?: string;
@@ -56,7 +56,7 @@ export function addBackupCommands(program: Command): void {
     .option("--tables <names>", "comma-separated table names (default: all)")
     .option("--incremental", "only what changed after the backup named with --since")
     .option("--since <location>", "base backup, which must be kept next to this one")
-    .option("--rate <MiB>", `maximum read rate in MiB per second (default: ${defaultRate})`, positive("--rate"))
+    .option("--rate <MiB>", "maximum read rate in MiB per second (default: what requests leave)", positive("--rate"))
     .option("--resume", "continue the unfinished backup in this folder")
     .option("--continuous", "record all changes until stopped, so that any time can be restored")
     .option("--standby", "with --continuous: while another process writes this backup, wait to take over from it")
@@ -94,7 +94,7 @@ async function backup(flags: BackupFlags): Promise<void> {
   if (flags.since !== undefined && isInBucket(flags.since) !== isInBucket(folder))
     throw new UsageError("--out and --since must both be folders, or both be in S3");
   const tables = flags.tables === undefined ? undefined : listArgument(flags.tables);
-  const options = { folder, tables, rateBytes: (flags.rate ?? defaultRate) * MiB };
+  const options = { folder, tables, rateBytes: (flags.rate ?? Number.POSITIVE_INFINITY) * MiB };
   if (flags.continuous !== true) return backUpOnce(flags, options);
   if ((flags.incremental ?? flags.since) !== undefined)
     throw new UsageError("--continuous resumes by itself, so omit --incremental and --since");
@@ -120,12 +120,15 @@ async function backUpOnce(
     }),
   );
   const seconds = Math.round(performance.now() - startedMs) / 1000;
-  const lines = manifest.tables.map(({ name, full, rows, files, digest }) => ({
+  const lines = manifest.tables.map(({ name, full, rows, files, checkpoints = [], digest }) => ({
     table: name,
     kind: full ? "full" : "incremental",
     rows,
-    records: files.reduce((sum, file) => sum + file.records, 0),
-    bytes: files.reduce((sum, file) => sum + file.bytes, 0),
+    records: files.reduce((sum, file) => sum + file.records, 0) + checkpoints.reduce((sum, one) => sum + one.rows, 0),
+    bytes: [...files, ...partsIn(checkpoints).filter(({ backup }) => backup === undefined)].reduce(
+      (sum, file) => sum + file.bytes,
+      0,
+    ),
     digest,
   }));
   const { fromMs, toMs } = manifest.cut;

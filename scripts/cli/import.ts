@@ -4,6 +4,8 @@
 import type { Command } from "commander";
 import { readIndexes, readQuotas } from "../../cluster/backup/settings.js";
 import { PutCharges } from "../../cluster/backup/tenants/quota-check.js";
+import type { TableLoader } from "../../cluster/bulk/files/loader.js";
+import { type FileWorkers, withWorkers } from "../../cluster/bulk/files/workers.js";
 import { loadFragmentMap } from "../../cluster/bulk/fragment-map.js";
 import { atRow, type CheckedRow, createRowCheck, type RowCheck } from "../../cluster/bulk/row-check.js";
 import { RowSorter } from "../../cluster/bulk/row-sorter.js";
@@ -25,6 +27,7 @@ import { counted } from "./counted.js";
 import { openCsvRows } from "./csv-rows.js";
 import { typesArgument } from "./csv-typing.js";
 import { UsageError } from "./failure.js";
+import { FileImport, openLoader } from "./import-files.js";
 import { UnreachableNames, withNestedFields } from "./import-names.js";
 import { formatOf, openSource, sniffed } from "./import-source.js";
 import { openJsonRows } from "./json-rows.js";
@@ -94,18 +97,22 @@ async function importRows(table: string, file: string, flags: ImportFlags): Prom
     dropKey: flags.dropKey === true,
   };
   const startedMs = performance.now();
-  const done = await withClient(flags, async (client) => {
+  const importInto = async (client: Client, workers: FileWorkers, command: LongCommand): Promise<Done> => {
+    const loader = flags.sort === true ? undefined : await openLoader(client, workers, table, fileMark);
     const { table: info, identity } = await identifyTable(client, table);
     const options = JSON.stringify([format, [...shape.types].sort(), shape.dropKey, flags.nest === true]);
     const mark = fileMark && { ...fileMark, identity, options };
     const earlier = flags.resume === true && mark !== undefined ? await readProgress(file, mark) : { rows: 0 };
     const rows = format === "csv" ? await openCsvRows(source, shape, info) : openJsonRows(source, shape, info);
-    return runLongCommand("import", flags.json !== true, (command) => {
-      const sorter = new RowSorter(command.signal);
-      const job = { info, identity, source, rows, mark, earlier, flags, command };
-      return load(client, job, sorter).finally(() => sorter.close());
-    });
-  });
+    const sorter = new RowSorter(command.signal);
+    const job = { info, identity, source, rows, mark, earlier, flags, command, workers, loader };
+    return load(client, job, sorter).finally(() => sorter.close());
+  };
+  const done = await withClient(flags, (client) =>
+    runLongCommand("import", flags.json !== true, (command) =>
+      withWorkers(command.signal, (workers) => importInto(client, workers, command)),
+    ),
+  );
   const seconds = (performance.now() - startedMs) / 1000;
   await printSummary(table, done, seconds, flags);
 }
@@ -144,6 +151,8 @@ interface ImportJob {
   readonly earlier: ImportProgress;
   readonly flags: ImportFlags;
   readonly command: LongCommand;
+  readonly workers: FileWorkers;
+  readonly loader: TableLoader | undefined;
 }
 
 type Blocks = AsyncIterable<readonly CheckedRow[]>;
@@ -166,32 +175,75 @@ async function load(client: Client, job: ImportJob, sorter: RowSorter): Promise<
   const unique = (await readIndexes(client, info)).filter((index) => index.unique !== null);
   const isOrdered = unique.length > 0;
   const order = shouldSort(job, isOrdered) ? new WriteOrder(sorter) : undefined;
-  const charges = new PutCharges(info, (await readQuotas(client)) ?? []);
+  const quotas = (await readQuotas(client)) ?? [];
+  const charges = new PutCharges(info, quotas);
+  const { loader } = job;
+  const files =
+    loader && mark && !isOrdered
+      ? await FileImport.open({ ...job, client, loader, sorter, quotas }, mark.sizeBytes)
+      : undefined;
   const inAdvance = advanceCheck(job, unique, charges);
   const firstPass = checked(rows, checkAndCount);
-  const total = source.isFile ? await checkAll(firstPass, inAdvance, order, command) : undefined;
+  const total = source.isFile ? await checkAll(firstPass, inAdvance, order ?? files, command) : undefined;
   const inFileOrder = source.isFile ? checked(rows, check) : await checkStart(firstPass, inAdvance);
   await charges.verify(client, encode, "the import");
   if (earlier.rows > 0 && earlier.order !== order?.fingerprint) throw otherImport(source.name);
-  const writer = createRowWriter(client.table<object>(info.name), await loadFragmentMap(client, info, hash), {
-    inFlightRows: flags.inFlight ?? defaultInFlightRows,
-    ...importTimeouts(flags.deadline),
-    skipped: earlier.rows,
-    isOrdered,
-  });
-  const ordered = { ...job, mark: mark && { ...mark, order: order?.fingerprint } };
+  const newWriter = async (): Promise<RowWriter> =>
+    createRowWriter(client.table<object>(info.name), await loadFragmentMap(client, info, hash), {
+      inFlightRows: flags.inFlight ?? defaultInFlightRows,
+      ...importTimeouts(flags.deadline),
+      skipped: earlier.rows,
+      isOrdered,
+    });
+  const loads = await files?.isWorthwhile();
   command.onPhase("rows", total && total - earlier.rows);
+  const { acknowledged, expired } =
+    files && loads
+      ? { acknowledged: total ?? 0, expired: await loadFiles(job, files, newWriter) }
+      : await writeInOrder(job, order, inFileOrder, await newWriter(), isOrdered);
+  if (mark !== undefined) await forget(source.name);
+  await confirmTable(client, info.name, job.identity);
+  const empty = acknowledged === 0 ? [`${source.name} has no rows`] : [];
+  const skipped = expired === 0 ? [] : [`skipped ${counted(expired, "row")} that had expired`];
+  const notes = [...rows.notes, ...names.notes, ...keys.notes(), ...(files?.notes ?? []), ...skipped, ...empty];
+  return { rows: acknowledged, expired, skip: earlier.rows, notes };
+}
+
+async function writeInOrder(
+  job: ImportJob,
+  order: WriteOrder | undefined,
+  inFileOrder: Blocks,
+  writer: RowWriter,
+  isOrdered: boolean,
+): Promise<RowWriter> {
+  const ordered = { ...job, mark: job.mark && { ...job.mark, order: order?.fingerprint } };
   await writeRows(ordered, order?.rows(inFileOrder) ?? inFileOrder, writer).catch((error: unknown) => {
     // After a sort, the stored rows are not the start of the file.
     throw withStoredRows(error, order?.fingerprint === undefined ? writer.acknowledged : 0, isOrdered);
   });
-  if (mark !== undefined) await forget(source.name);
-  await confirmTable(client, info.name, job.identity);
-  const { acknowledged, expired } = writer;
-  const empty = acknowledged === 0 ? [`${source.name} has no rows`] : [];
-  const skipped = expired === 0 ? [] : [`skipped ${counted(expired, "row")} that had expired`];
-  const notes = [...rows.notes, ...names.notes, ...keys.notes(), ...skipped, ...empty];
-  return { rows: acknowledged, expired, skip: earlier.rows, notes };
+  return writer;
+}
+
+/** Returns the number of rows that had expired. Progress is saved for each fragment that is loaded. */
+async function loadFiles(job: ImportJob, files: FileImport, newWriter: () => Promise<RowWriter>): Promise<number> {
+  const { source, mark, earlier, flags } = job;
+  let isSaved = earlier.loaded !== undefined;
+  try {
+    const { expired, rest } = await files.load(async (loaded) => {
+      if (mark !== undefined)
+        isSaved = await saveRows(source.name, mark, 0, loaded).then(
+          () => true,
+          () => isSaved,
+        );
+    });
+    const writer = await newWriter();
+    await writeRows({ ...job, mark: undefined }, rest, writer);
+    return expired + writer.expired;
+  } catch (error) {
+    if (isSaved && flags.json !== true)
+      note(`continue with --resume (progress is saved in ${resumePath(source.name)})`);
+    throw withStoredRows(error, 0, false);
+  }
 }
 
 /** `--deadline` is the time without progress, which may exceed the longest deadline of a request. */
@@ -282,7 +334,7 @@ function withStoredRows(error: unknown, rowsDone: number, isOrdered: boolean): u
 async function checkAll(
   blocks: Blocks,
   visit: Visitor,
-  order: WriteOrder | undefined,
+  order: Pick<WriteOrder, "add"> | undefined,
   command: LongCommand,
 ): Promise<number> {
   let count = 0;

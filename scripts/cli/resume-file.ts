@@ -5,6 +5,7 @@
 
 import { readFile, rm, stat } from "node:fs/promises";
 import * as z from "zod";
+import type { RangeText } from "../../cluster/bulk/files/fragments.js";
 import { lossSince, type TableIdentity, tableIdentitySchema } from "../../cluster/bulk/table-identity.js";
 import { replaceFile } from "../../cluster/platform/durable-file.js";
 import { valueOfJson } from "../../src/base/kernel/json-text.js";
@@ -22,6 +23,8 @@ const schema = z.object({
   identity: tableIdentitySchema.optional(),
   options: z.string().optional(),
   rows: z.number().int().min(0),
+  /** The ranges that were loaded as files. `rows` is then 0. */
+  loaded: z.array(z.object({ from: z.string(), to: z.string().nullable() })).optional(),
 });
 
 export interface ImportMark {
@@ -48,6 +51,7 @@ export async function markOf(file: string, table: string, key: readonly string[]
 
 export interface ImportProgress extends Pick<ImportMark, "order"> {
   readonly rows: number;
+  readonly loaded?: readonly RangeText[] | undefined;
 }
 
 /** How many rows of this file are already imported; 0 without a checkpoint. */
@@ -56,7 +60,7 @@ export async function readProgress(file: string, mark: ImportMark): Promise<Impo
   if (text === undefined) return { rows: 0 };
   const found = schema.safeParse(valueOfJson(text));
   if (!found.success) throw new UsageError(`${resumePath(file)} is damaged; delete it and import from the start`);
-  const { table, key, sizeBytes, modifiedMs, rows, order, identity, options = mark.options } = found.data;
+  const { table, key, sizeBytes, modifiedMs, rows, order, loaded, identity, options = mark.options } = found.data;
   const same =
     table === mark.table &&
     options === mark.options &&
@@ -67,7 +71,7 @@ export async function readProgress(file: string, mark: ImportMark): Promise<Impo
   const loss = identity && mark.identity && lossSince(identity, mark.identity);
   if (loss !== undefined)
     throw new UsageError(`table ${table} ${loss}, so the rows of the earlier import may be missing; omit --resume`);
-  return { rows, order };
+  return { rows, order, loaded };
 }
 
 export function otherImport(file: string): UsageError {
@@ -76,10 +80,15 @@ export function otherImport(file: string): UsageError {
   );
 }
 
-export async function saveRows(file: string, mark: ImportMark, rows: number): Promise<void> {
+export async function saveRows(
+  file: string,
+  mark: ImportMark,
+  rows: number,
+  loaded?: readonly RangeText[],
+): Promise<void> {
   await replaceFile(
     resumePath(file),
-    `${JSON.stringify({ format: mark.order === undefined ? 1 : 2, ...mark, rows })}\n`,
+    `${JSON.stringify({ format: mark.order === undefined ? 1 : 2, ...mark, rows, loaded })}\n`,
   );
 }
 

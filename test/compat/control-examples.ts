@@ -88,8 +88,9 @@ const adminAnswers: Readonly<Record<"done" | "moves" | "verify" | "fault", Admin
 };
 
 /** Excludes what was added after version 0.1. */
+type FileKinds = "files" | "describe" | "checkpoint" | "upload" | "load" | "attachUpload";
 type Peers = {
-  readonly [K in Exclude<PeerRequest["kind"], "held" | "pause" | "history" | "queries" | "files">]: Extract<
+  readonly [K in Exclude<PeerRequest["kind"], "held" | "pause" | "history" | "queries" | FileKinds>]: Extract<
     PeerRequest,
     { kind: K }
   >;

@@ -35,8 +35,8 @@ const written = {
   ],
 };
 const nothing = { requests: noRequests, changes: [] };
-/** `redirect` is written only from cluster version 3 on. */
-type OlderKind = Exclude<RecordKind, "redirect">;
+/** `redirect` is written only from cluster version 3 on, and `load` from 5 on. */
+type OlderKind = Exclude<RecordKind, "redirect" | "load">;
 const contents: Readonly<Record<OlderKind, Pick<FragmentRecord, "requests" | "changes" | "mark">>> = {
   data: written,
   epoch: nothing,
@@ -69,6 +69,7 @@ const replica: Replica = {
   ...{ fragment: 16, prefix: 9, range: { from: bytes(), to: bytes(0x80) }, lsn: 90, seq: 120, epoch: 4, hash: aHash },
   ...{ copying: true, wholeLsn: 95, stampMs: 1000, rows: 5, bytes: 100, baseLsn: 60, changedLsn: 88, sealed: false },
   missing: [{ from: bytes(1), to: undefined }],
+  isLoading: false,
   place: {
     ...{ cursor: bytes(7), lsn: 80, seq: 100, epoch: 4, hash: aHash, stampMs: 900, rows: 4, bytes: 90 },
     ...{ changedLsn: 78, sealed: false, ...past },

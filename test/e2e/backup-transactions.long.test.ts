@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { contentsOf, partsOf } from "../../cluster/backup/contents.js";
+import { contentsOf, historyOf } from "../../cluster/backup/contents.js";
 import { readChain } from "../../cluster/backup/manifest.js";
 import { takeBackup } from "../../cluster/backup/take.js";
 import { GuardedCluster } from "./guarded-cluster.js";
@@ -54,7 +54,7 @@ describe("backups during transactions", () => {
       const chain = await readChain(join(folder, String(at)));
       let sum = 0;
       for (const name of tables)
-        for await (const rows of contentsOf(partsOf(chain, name)))
+        for await (const rows of contentsOf(historyOf(chain, name)))
           for (const { doc } of rows) sum += (doc as { readonly balance: number }).balance;
       sums.push(sum);
     }

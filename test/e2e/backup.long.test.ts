@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { contentsOf, keyId, partsOf } from "../../cluster/backup/contents.js";
+import { contentsOf, historyOf, keyId } from "../../cluster/backup/contents.js";
 import { readChain } from "../../cluster/backup/manifest.js";
 import type { BackupRecord } from "../../cluster/backup/record-file.js";
 import { checkBackup, restoreBackup } from "../../cluster/backup/restore.js";
@@ -90,7 +90,7 @@ describe("backup and restore, live", () => {
   }
   async function held(backup: string, table: string): Promise<ReadonlyMap<string, BackupRecord>> {
     const rows = new Map<string, BackupRecord>();
-    for await (const block of contentsOf(partsOf(await readChain(backup), table)))
+    for await (const block of contentsOf(historyOf(await readChain(backup), table)))
       for (const row of block) rows.set(keyId(row.key), row);
     return rows;
   }

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { contentsOf, partsOf } from "../../cluster/backup/contents.js";
+import { contentsOf, historyOf } from "../../cluster/backup/contents.js";
 import { readChain } from "../../cluster/backup/manifest.js";
 import { takeBackup } from "../../cluster/backup/take.js";
 import { until } from "../../cluster/nats-server/until.js";
@@ -52,7 +52,7 @@ describe("a log that moves to another stream, live", () => {
     const chain = await readChain(join(folder, "later"));
     assert.equal(chain.length, 2);
     const keys: unknown[] = [];
-    for await (const block of contentsOf(partsOf(chain, "t"))) keys.push(...block.map(({ key }) => key));
+    for await (const block of contentsOf(historyOf(chain, "t"))) keys.push(...block.map(({ key }) => key));
     assert.deepEqual(new Set(keys), new Set(Array.from({ length: written }, (_, n) => n)));
     assert.deepEqual(await client.cluster.incidents(), []);
   });

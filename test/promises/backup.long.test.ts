@@ -6,7 +6,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { restoreBackup } from "../../cluster/backup/restore.js";
 import { restoreWhole } from "../../cluster/backup/restore-whole.js";
 import { takeBackup } from "../../cluster/backup/take.js";
-import { program } from "../../scripts/cli/program.js";
 import { pastTime } from "../../scripts/cli/time-argument.js";
 import { simulate } from "../cluster/backup/simulated.js";
 import { backUp, restore, rowsOf } from "../cluster/backup/support.js";
@@ -23,12 +22,6 @@ async function secondsOf(work: () => Promise<unknown>): Promise<number> {
 
 describe("the manual on backups", function () {
   this.timeout(120_000);
-
-  it("gives the default rate of a backup", async () => {
-    const backup = (await program()).commands.find((command) => command.name() === "backup");
-    const help = backup?.options.find(({ long }) => long === "--rate")?.description ?? "";
-    assert.ok(page.includes(`The default is ${/default: (\d+)/.exec(help)?.[1]} MiB/s for backups`), help);
-  });
 
   it("keeps a backup and a restore to their rate, and leaves a restore without one unlimited", () =>
     simulate(async ({ db, root }) => {

@@ -32,6 +32,7 @@ describe("the manual on upgrades", () => {
       restoredUpdates: "progress of range updates",
       splittableIndexes: "`splittable`",
       convertedStores: "to RocksDB",
+      clientFiles: "imports that work with files",
     };
     const features = Object.entries(featureVersions).flatMap(([name, version]) => (version === 5 ? name : []));
     assert.deepEqual(Object.keys(words).sort(), features.sort());

@@ -194,6 +194,13 @@ export class Host implements World {
           const body = this.parts.files.fetch(effect, this.random);
           answer({ kind: "answered", ticket: effect.ticket, outcome: { kind: "answer", body } });
         });
+      case "acceptUpload":
+        return this.parts.files.accept(this, effect.name);
+      case "findUpload":
+        return void this.parts.clock.after(this.random.next() * maxSliceMs, () => {
+          const body = this.parts.files.isReceived(this, effect.name);
+          answer({ kind: "answered", ticket: effect.ticket, outcome: { kind: "answer", body } });
+        });
       case "prefetch":
         return this.prefetch(actor, effect);
       case "compute":
@@ -267,7 +274,7 @@ export class Host implements World {
         ? undefined
         : () => this.come(() => this.kernel.deliver(actor, { kind: "committed", ticket }));
     const attached =
-      files === undefined ? [] : this.store.attachmentWrites(files.rows, this.parts.files.take(files.name));
+      files === undefined ? [] : this.store.attachmentWrites(files.rows, this.parts.files.take(this, files.name));
     const writes = [...attached, ...effect.writes];
     this.store.commit(writes, effect.clears ?? [], durable);
     this.cache?.noteWrites(writes);

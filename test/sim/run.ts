@@ -67,6 +67,8 @@ export interface RunReport {
   readonly events: number;
   /** The copies whose rows arrived as files. */
   readonly fileCopies: number;
+  /** The replicas that took the files of a bulk load. */
+  readonly fileLoads: number;
   readonly cache?: CacheCounts;
   readonly operations: number;
   readonly acknowledged: number;
@@ -259,6 +261,7 @@ export function commonReport(
     hash: world.options.trace.hash,
     events: world.clock.steps,
     fileCopies: world.files.attached,
+    fileLoads: world.files.loaded,
     faults: Object.fromEntries(faults.counts),
     reshaped: { ...Object.fromEntries(faults.reshaped), "log move": world.log.counts.logMoves },
     turnedAway: faults.turnedAway,
@@ -305,7 +308,7 @@ const sharings: readonly Sharing[] = [
   { burstRecords: 2, anchorMessages: 256 },
 ];
 
-export function shapeOf({ nodes, wild, files }: RunOptions, draw: number, { copy }: Profile): Shape {
+export function shapeOf({ nodes, wild, files, mutant }: RunOptions, draw: number, { copy }: Profile): Shape {
   return {
     nodes,
     routers: 2,
@@ -314,7 +317,7 @@ export function shapeOf({ nodes, wild, files }: RunOptions, draw: number, { copy
     logGroups: 2,
     timing: defaultTiming,
     copyBounds: copy,
-    movesFiles: files,
+    movesFiles: mutant?.files ?? files,
     sharing: sharings[Math.floor(draw * 1000) % sharings.length] ?? defaultSharing,
     snapshotEvery: 12,
     logRetainBytes: 24 * 1024,

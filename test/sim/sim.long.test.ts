@@ -37,6 +37,10 @@ describe("simulation of many seeds", function () {
       );
       reports.forEach(mustPass);
       assert.ok(reports.some(({ fileCopies }) => fileCopies > 0));
+      assert.equal(
+        reports.some(({ fileLoads }) => fileLoads > 0),
+        combined,
+      );
     }
   });
 

@@ -7,6 +7,7 @@ import type { Message } from "../../src/base/kernel/context.js";
 import type { ActorId, Request } from "../../src/base/kernel/effect.js";
 import { type Random, seededRandom } from "../../src/base/kernel/random.js";
 import { queues, streams, subjects } from "../../src/base/names/subjects.js";
+import { snapshotPartsKept } from "../../src/control/ledger/capacity.js";
 import type { Store } from "../../src/data/fragment/store.js";
 import { type CacheConditions, CacheCounts, SimCache } from "./cache.js";
 import type { Cast, Shape } from "./cast.js";
@@ -51,8 +52,6 @@ export interface WorldOptions {
 }
 
 const startAgainMs = 200;
-/** Matches the configuration of the real streams. */
-const snapshotsKept = 2;
 
 /** How the supervisor handles crashes; drawn for each run. */
 export interface Supervision {
@@ -89,7 +88,7 @@ export class World {
     for (let group = 0; group < initialLogGroups; group++) this.log.create(streams.log(group));
     for (let partition = 0; partition < shape.partitions; partition++) {
       this.log.create(streams.ledger(partition));
-      this.log.create(streams.snapshot(partition), snapshotsKept);
+      this.log.create(streams.snapshot(partition), snapshotPartsKept);
     }
     this.log.create(streams.lease, 1);
     this.seat("control", "c", shape.control);

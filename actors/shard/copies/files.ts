@@ -55,7 +55,7 @@ export function offerFiles(state: WithCopies, name: string, to: ReplyTo): Effect
   };
   return [
     { kind: "offerFiles", name, rows: rowRange(replica.prefix, replica.range) },
-    { kind: "reply", to, body: { files } satisfies PeerAnswer },
+    { kind: "reply", to, body: { files, rows: replica.rows - files.locks.length } satisfies PeerAnswer },
   ];
 }
 

@@ -32,7 +32,7 @@ export { shouldAttach, startAttach } from "./attach.js";
 export { startCopy } from "./destination.js";
 export { knownPart, lacks, schedulePulls, wantRows } from "./pull.js";
 export { empty, exceptRows } from "./range.js";
-export { onChunksRead } from "./source.js";
+export { offerCheckpoint, onChunksRead } from "./source.js";
 export { onOffer, searchSource } from "./source-selection.js";
 export type { RowWaiters, TransferStep, WithCopies } from "./state.js";
 export { copyFailed, isDiskSpaceLow } from "./strain.js";

@@ -42,7 +42,7 @@ function resetReplica(state: WithCopies): void {
     wholeHash: undefined,
     baselines: [],
   });
-  Object.assign(replica, { changedLsn: 0, sealed: false, cut: undefined, joined: undefined });
+  Object.assign(replica, { changedLsn: 0, sealed: false, cut: undefined, joined: undefined, isLoading: false });
   replica.indexes = completeCoverage(indexesOf(state)?.defs ?? []);
   state.window = emptyWindow(state);
   state.deferred.push(...state.events.transition("emptied"));

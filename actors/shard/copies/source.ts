@@ -47,14 +47,17 @@ export function onCopyRequest(
   from: ReplyTo,
 ): Effects {
   if (request.kind === "history") return onHistoryRequest(state, request.upTo, from);
+  if (request.kind === "files") return offerCheckpoint(state, request.name, from);
   if (!isSource(state)) return [reply(from, { fault: replicaIncomplete(state) })];
-  if (request.kind === "files")
-    return mayOfferFiles(state) ? offerFiles(state, request.name, from) : [reply(from, { fault: noFiles })];
   const session = copySessionFor(state, request);
   // The destination has long given up the older requests.
   if (session.waiting.length > maxWaiting) session.waiting.splice(1, 1);
   if (session.waiting.push({ request, from }) > maxWaiting) readOnLoop(state, session);
   return serve(state, session);
+}
+
+export function offerCheckpoint(state: WithCopies, name: string, from: ReplyTo): Effects {
+  return isSource(state) && mayOfferFiles(state) ? offerFiles(state, name, from) : [reply(from, { fault: noFiles })];
 }
 
 /** Undefined if no session waits for this result. */

@@ -98,6 +98,10 @@ export function replicaIncomplete(state: Shard): Fault {
   );
 }
 
+export function beingLoaded({ config }: Shard): Fault {
+  return fault("UNAVAILABLE", `fragment ${config.fragment} is receiving the rows of an import or a restore; try again`);
+}
+
 export function tooStale(maxStaleMs: number): Fault {
   return fault("TOO_STALE", `this replica may be more than ${maxStaleMs} ms stale; read from the primary`);
 }

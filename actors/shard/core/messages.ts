@@ -208,6 +208,7 @@ export type Timer =
   | "digest"
   | "expiry"
   | "follow"
+  | "load"
   | "open"
   | "pausedScans"
   | "pausedWatches"
@@ -241,8 +242,10 @@ export type AskPurpose =
   | "attach"
   | "claims"
   | "pull"
+  | "upload"
+  | "load"
   | "lag";
-export type CommitPurpose = "indexing" | "copy";
+export type CommitPurpose = "indexing" | "copy" | "upload";
 
 /**
  * Records the purpose of each outstanding request, which selects the handler of its reply. The runtime answers every

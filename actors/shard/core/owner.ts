@@ -41,6 +41,7 @@ export const keep: Rule<"keep"> = {
   opening: "keep",
   opened: "keep",
   demoted: "keep",
+  loadEnded: "keep",
   emptied: "keep",
 };
 
@@ -56,6 +57,7 @@ export const whileServingRange: Rule<"keep" | "reset"> = {
   split: "reset",
   merged: "reset",
   opened: "reset",
+  loadEnded: "reset",
 };
 /** For fields that are derived from the stored rows, in any role. */
 export const untilEmptied: Rule<"keep" | "reset"> = { ...keep, emptied: "reset" };

@@ -76,6 +76,8 @@ export type Transition =
   | "opened"
   /** The replica lost the primary role. */
   | "demoted"
+  /** A bulk load has ended, with or without its rows. What was read of the store meanwhile may be wrong. */
+  | "loadEnded"
   /** The rows were discarded to make way for a copy. */
   | "emptied";
 

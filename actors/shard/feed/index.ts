@@ -51,6 +51,8 @@ export interface WithFeed extends WithLog {
 
 interface Feed {
   watchedAtMs: number;
+  /** The same, without the readers of the journal. */
+  changesWatchedAtMs: number;
   readonly watchers: Set<Watcher>;
 }
 
@@ -82,11 +84,11 @@ interface Watcher {
 }
 
 function createFeed(): Feed {
-  return { watchedAtMs: Number.NEGATIVE_INFINITY, watchers: new Set() };
+  return { watchedAtMs: Number.NEGATIVE_INFINITY, changesWatchedAtMs: Number.NEGATIVE_INFINITY, watchers: new Set() };
 }
 
 /** Watchers follow the log, which contains the splits and merges. */
-const rules: Rules<WithFeed, Feed> = { watchedAtMs: keep, watchers: keep };
+const rules: Rules<WithFeed, Feed> = { watchedAtMs: keep, changesWatchedAtMs: keep, watchers: keep };
 
 export const feedOwner = {
   create: () => ({ [$feed]: createFeed() }),
@@ -102,6 +104,11 @@ export function hasWatchers(state: WithFeed): boolean {
 /** Whether a poll is waiting or probably on its way. */
 export function isWatched(state: WithFeed): boolean {
   return hasWatchers(state) || state.stepAtMs - state[$feed].watchedAtMs < shardTuning.recentRecords.watchedForMs;
+}
+
+/** Whether a bulk load would end a running watch. */
+export function hasChangeFeed({ [$feed]: feed, stepAtMs }: WithFeed): boolean {
+  return stepAtMs - feed.changesWatchedAtMs < 2 * limits.watchWaitMs;
 }
 
 const watchersLimit = 1024;
@@ -137,6 +144,7 @@ export function takeWatcher(
     return [refuse(state, slot, notYet)];
   }
   state[$feed].watchedAtMs = context.nowMs;
+  if (op.journal === undefined) state[$feed].changesWatchedAtMs = context.nowMs;
   const { replica } = state;
   const fromNow = op.afterLsn < 0;
   // Only a leased primary knows where the log ends. A backup that ended earlier would miss acknowledged writes.
@@ -250,8 +258,13 @@ function refuseForeign(state: WithFeed, watcher: Watcher): Effects {
   return [refuse(state, watcher.slot, permission === "wait" ? stillOpening : permission)];
 }
 
-/** The reply is full, or `record` is a merge that the watcher may not pass yet. */
-function stopBefore(state: WithFeed, watcher: Watcher, { mark }: FragmentRecord): Effects {
+/** The reply is full, or `record` is a load or a merge that the watcher may not pass. */
+function stopBefore(state: WithFeed, watcher: Watcher, { kind, mark, fragment }: FragmentRecord): Effects {
+  if (kind === "load" && !hasFound(watcher)) {
+    state[$feed].watchers.delete(watcher);
+    const note = `an import or a restore has loaded rows into fragment ${fragment} without the log; scan the table and watch from now`;
+    return [refuse(state, watcher.slot, fault("TRIMMED", note, { fragment, wasLoaded: true }))];
+  }
   if (hasFound(watcher) || mark?.kind !== "absorb") return finish(state, watcher);
   const { absorb, merged = [] } = state.assignment;
   const isKnown = absorb === mark.right || merged.some(({ right }) => right === mark.right);
@@ -280,6 +293,7 @@ export function dismissWatchers(state: WithFeed): Effects {
 /** Adds all of the record's changes to the reply. Returns false, adding none, if they must wait for the next poll. */
 function collect(state: WithFeed, watcher: Watcher, record: FragmentRecord, seq: number, shared: Shared): boolean {
   if (record.mark?.kind === "absorb" && !watcher.ended.includes(record.mark.right)) return false;
+  if (record.kind === "load" && watcher.journal?.detail !== "locks") return false;
   const budget = new Budget();
   const isAdded = watcher.journal?.add(record) ?? addChanges(watcher, changesFor(watcher, record, shared, budget));
   state.wiring.turns.pacers.watches.charge(state.config.table.name, budget.steps, state.stepAtMs);

@@ -9,7 +9,7 @@ import type { Fault } from "../../../src/base/kernel/fault.js";
 import { subjects } from "../../../src/base/names/subjects.js";
 import { isCompleteReplica } from "../../../src/data/fragment/replica.js";
 import type { ReadLevel } from "../../../src/data/query/query.js";
-import { noLease, refuseAll, replicaClosed, replicaIncomplete, tooStale } from "../core/answer.js";
+import { beingLoaded, noLease, refuseAll, replicaClosed, replicaIncomplete, tooStale } from "../core/answer.js";
 import type { ReadJob } from "../core/messages.js";
 import { readPeerAnswer } from "../core/shard.js";
 import { readTimeMs } from "../core/time.js";
@@ -29,6 +29,7 @@ import { $freshness, $reads, takeReads, type WithReads } from "./state.js";
 /** Whether this replica may serve a read at `level` now. */
 export function mayRead(state: WithReads, level: ReadLevel, nowMs: number): Permission {
   const { mode, replica, config } = state;
+  if (replica.isLoading) return beingLoaded(state);
   if (level.level === "strong") return mayServe(state, nowMs);
   if (isBlocked(state)) return replicaClosed(config.fragment, config.node);
   if (level.level === "any")

@@ -10,6 +10,7 @@ import { applyRecord, isSparse } from "../../../src/data/fragment/replica.js";
 import type { ReadPlan } from "../../../src/data/fragment/store.js";
 import { applyWork } from "../../../src/prediction/load/work.js";
 import { encodeSummary, type Link } from "../../../src/replication/tracking/summary.js";
+import { endLoad } from "../bulk/index.js";
 import { startDigest } from "../checks/index.js";
 import { cancel } from "../core/messages.js";
 import { indexesOf, isPrimary, publishStatus } from "../core/shard.js";
@@ -24,7 +25,7 @@ import {
   reportStaleDeletions,
   withoutHarmfulDeletions,
 } from "../log/index.js";
-import { afterReshape, countChanges, reshape, reshapePlan } from "../reshape/index.js";
+import { afterReshape, countChanges, prepareSplit, reshape, reshapePlan } from "../reshape/index.js";
 import { recountChanges, trackTtlAndLocks } from "../upkeep/index.js";
 import { setMode, type WithReplication } from "./state.js";
 
@@ -42,7 +43,8 @@ function applyChecked(state: WithReplication, record: FragmentRecord, seq: numbe
   countChanges(state, record);
   recountChanges(state, record);
   const summaries = trackChanges(state, record);
-  const bounds = reshape(state, record);
+  const loadEnd = endLoad(state, record);
+  const bounds = loadEnd ?? reshape(state, record);
   const own = applyRecord(replica, record, seq, state.window.add(record));
   const rows = bounds.writes.length === 0 ? own : [...bounds.writes, ...own];
   const indexEntries = [...trackTtlAndLocks(state, rows), ...maintainIndexes(state, rows)];
@@ -54,6 +56,7 @@ function applyChecked(state: WithReplication, record: FragmentRecord, seq: numbe
   const effects: Effect[] = [clears.length === 0 ? { kind: "commit", writes } : { kind: "commit", writes, clears }];
   noteApplied(state, record, seq, isWatched(state));
   if (record.kind !== "data") effects.push(...afterReshape(state, record), ...rangeTransition(state, record));
+  if (loadEnd !== undefined) effects.push(...state.events.transition("loadEnded"), ...prepareSplit(state));
   if (!keepsStatus) publishStatus(state);
   if (record.kind === "verify") effects.push(...startDigest(state, record, targetOf(state)));
   effects.push(...serveWatchers(state));
@@ -77,12 +80,14 @@ function rangeTransition(state: WithReplication, { kind, mark }: FragmentRecord)
 export function isRoutine({ mode, replica }: WithReplication, { kind, epoch }: FragmentRecord): boolean {
   const isAtTail = mode.kind === "serving" || mode.kind === "following";
   const isPlain = replica.lsn > replica.wholeLsn && !isSparse(replica) && replica.indexes.length === 0;
-  return kind === "data" && isAtTail && isPlain && epoch === replica.epoch;
+  return kind === "data" && isAtTail && isPlain && !replica.isLoading && epoch === replica.epoch;
 }
 
 /** Adds the record to the node's change history, in the record's commit. Call before the record changes the replica's range. */
 function trackChanges(state: WithReplication, record: FragmentRecord): StoreWrite[] {
   const { fragment, lsn, previousHash, mark } = record;
+  // A summary cannot list the rows of a load. The gap makes a catch-up compare all rows.
+  if (record.kind === "load") return [];
   if (mark === undefined) return [summarize(state, fragment, record)];
   if (mark.kind === "split") {
     const parent = { fragment, lsn: lsn - 1, hash: previousHash, from: emptyBytes };

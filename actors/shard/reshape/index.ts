@@ -20,6 +20,7 @@ import {
   lockIndexRange,
   positionOfRowKey,
   rowKey,
+  rowRange,
   tablePrefix,
   windowRange,
 } from "../../../src/data/fragment/layout.js";
@@ -29,7 +30,7 @@ import { type FragmentRecord, noChanges } from "../../../src/data/fragment/recor
 import { isCompleteReplica, type Replica } from "../../../src/data/fragment/replica.js";
 import { noRequests } from "../../../src/data/fragment/request-set.js";
 import { absorbReplica, mergeLsn, readReplica, rightOf, splitReplica } from "../../../src/data/fragment/reshape.js";
-import { type ReadPlan, spanOf } from "../../../src/data/fragment/store.js";
+import { isEmptyRange, type ReadPlan, spanOf } from "../../../src/data/fragment/store.js";
 import { keepsAll } from "../../../src/data/fragment/window.js";
 import { partitionSplitRemedy, splitKeyBefore, splitsPartitions } from "../../../src/data/table/split-key.js";
 import type { Position } from "../../../src/data/table/table.js";
@@ -301,6 +302,7 @@ function takeOver(state: WithReshape, right: number, epoch: number, context: Con
 /** Whether `record` can be applied now. */
 export function isReady(state: WithReshape, record: FragmentRecord): "yes" | "wait" | "never" {
   const { mark } = record;
+  if (state.replica.isLoading || record.kind === "load") return isReadyDuringLoad(state, record);
   if (record.kind === "data") return record.writer !== state.config.writer && isStoreExhausted(state) ? "wait" : "yes";
   if (mark?.kind === "split") return isInside(state.replica, mark.at) ? "yes" : "never";
   if (mark?.kind !== "absorb") return "yes";
@@ -317,6 +319,12 @@ export function isReady(state: WithReshape, record: FragmentRecord): "yes" | "wa
     state[$reshaping].awaited = { right: mark.right, lsn: right.lsn, sinceMs: state.stepAtMs };
   else if (state.stepAtMs - known.sinceMs > awaitMs && !isSealDelayed(state, known.sinceMs)) return "never";
   return "wait";
+}
+
+/** A replica without the files is copied. Any control record that leaves the range alone discards them. */
+function isReadyDuringLoad({ replica, wiring }: WithReshape, { kind, mark }: FragmentRecord): "yes" | "wait" | "never" {
+  if (!replica.isLoading || kind === "data" || mark !== undefined) return "never";
+  return kind === "load" && isEmptyRange(wiring.store, rowRange(replica.prefix, replica.range)) ? "wait" : "yes";
 }
 
 /** Whether the neighbour's final record may be delayed by a backlog, in any stream. A primary does not wait for it. */

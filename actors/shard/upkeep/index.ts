@@ -39,7 +39,13 @@ export const upkeepOwner = {
 } satisfies Owner<WithUpkeep>;
 
 const ttlRules: Rules<WithUpkeep, TtlScan> = {
-  dueMs: { ...whileServing, split: restartTtlScan, merged: restartTtlScan, opened: restartTtlScan },
+  dueMs: {
+    ...whileServing,
+    split: restartTtlScan,
+    merged: restartTtlScan,
+    opened: restartTtlScan,
+    loadEnded: restartTtlScan,
+  },
   cursor: whileServingRange,
   aheadMs: whileServingRange,
   found: whileServingRange,
@@ -49,7 +55,13 @@ const ttlRules: Rules<WithUpkeep, TtlScan> = {
 };
 
 const countsRules: Rules<WithUpkeep, Counts> = {
-  recount: { ...whileServing, split: recountIfSuspect, merged: recountIfSuspect, opened: recountIfSuspect },
+  recount: {
+    ...whileServing,
+    split: recountIfSuspect,
+    merged: recountIfSuspect,
+    opened: recountIfSuspect,
+    loadEnded: recountIfSuspect,
+  },
   // The counts name the range and the primary that they are for.
-  usage: { ...keep, opened: resetUsage },
+  usage: { ...keep, opened: resetUsage, loadEnded: resetUsage },
 };

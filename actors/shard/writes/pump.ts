@@ -18,6 +18,7 @@ import type { OpResult } from "../../../src/data/query/exec.js";
 import { withSharedClaims } from "../../../src/data/query/shared-claims.js";
 import type { Position } from "../../../src/data/table/table.js";
 import { type SchemaCheck, schemaCheckOf } from "../../../src/data/validation/table-schema.js";
+import { submitLoad } from "../bulk/index.js";
 import { awaitsComparison, submitComparison } from "../checks/index.js";
 import { lacks, wantRows } from "../copies/index.js";
 import { deadlinePassed, lockTimeoutMs, noLease, refuseAll, report } from "../core/answer.js";
@@ -61,6 +62,8 @@ export function pump(state: WithWrites, context: Context): Effects {
   const { queue } = state[$writes];
   if (isRedirected(state)) return refuseAll(state, queue.take(), logIsMoving(state));
   if (awaitsLease(state)) return [wake("throttle", leasePollMs)];
+  const loadEnd = submitLoad(state, epoch, context);
+  if (loadEnd !== undefined) return loadEnd;
   if (state.assignment.movesLog === true) return submitMark(state, "redirect", epoch, state.replica.seq, context);
   if (awaitsComparison(state)) return submitComparison(state, epoch, context);
   const mark = correctCounts(state, epoch, context) ?? submitReshape(state, epoch, context);

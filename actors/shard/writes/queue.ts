@@ -154,7 +154,8 @@ function logIsFull(state: WithWrites): Fault {
 export function writesMayWait(state: WithWrites): boolean {
   const { mode, replica, loads } = state;
   const isLocked = heldLocks(state).size > 0 || state[$writes].reservations.size > 0;
-  return mode.kind !== "serving" || isSparse(replica) || isLocked || loads.size > 0 || throttleOf(state).isLimiting;
+  const lacksRows = isSparse(replica) || replica.isLoading;
+  return mode.kind !== "serving" || lacksRows || isLocked || loads.size > 0 || throttleOf(state).isLimiting;
 }
 
 /** Rejects writes that timed out waiting for the primary to open or for a lock. */

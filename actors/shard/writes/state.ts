@@ -4,12 +4,12 @@ import { SizedQueue } from "../../../src/base/flow/sized-queue.js";
 import type { Fault } from "../../../src/base/kernel/fault.js";
 import { Reservations } from "../../../src/data/fragment/reservations.js";
 import type { TransactionId } from "../../../src/data/query/phase.js";
-import type { WithCopies } from "../copies/index.js";
+import type { WithBulk } from "../bulk/index.js";
 import type { WriteJob } from "../core/messages.js";
 
 export const $writes = Symbol("writes");
 
-export interface WithWrites extends WithCopies {
+export interface WithWrites extends WithBulk {
   readonly [$writes]: Writes;
 }
 

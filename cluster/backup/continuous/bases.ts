@@ -2,9 +2,11 @@
 // A copy reads strongly, so it waits for the locks that were taken before the journal was opened. It may contain
 // anything written before it ended, and so serves only the times after all such writes.
 
+import { withWorkers } from "../../bulk/files/workers.js";
 import { type Client, FaultError } from "../../client/index.js";
+import { copyCheckpoints } from "../checkpoints/copy.js";
 import { copyRows } from "../copy-rows.js";
-import type { FileEntry } from "../manifest.js";
+import type { Checkpoint, FileEntry } from "../manifest.js";
 import type { RateLimiter } from "../rate-limit.js";
 import { RecordWriter } from "../record-file.js";
 import { type Owner, readUpdates } from "../saved-updates.js";
@@ -22,6 +24,7 @@ interface Copy {
   readonly owner: Owner | undefined;
   readonly hasUpdates: boolean;
   readonly files: readonly FileEntry[];
+  readonly checkpoints: readonly Checkpoint[];
 }
 
 export class Bases {
@@ -42,6 +45,7 @@ export class Bases {
     private readonly catalog: Catalog,
     private readonly changes: ChangeWriter,
     private readonly pace: RateLimiter,
+    private readonly warn: (text: string) => void,
   ) {}
 
   /** Starts copying the tables that need it, unless they are stalled. No changes may be appended during the call. */
@@ -55,7 +59,8 @@ export class Bases {
     );
     const urgent = due.filter(({ bases }) => bases.length === 0);
     if (this.running !== undefined) {
-      if (urgent.length > 0 && this.current !== undefined && isLate(this.current)) this.stop.abort();
+      const isUseless = this.current !== undefined && (isLate(this.current) || this.current.end !== undefined);
+      if (urgent.length > 0 && isUseless) this.stop.abort();
       return;
     }
     this.stop = new AbortController();
@@ -79,8 +84,9 @@ export class Bases {
     return (latestMs, stalled) => {
       const listed = ready.filter(({ span }) => !stalled.has(span.source));
       this.finished = this.finished.filter((copy) => !listed.includes(copy));
-      for (const { span, folder, files, hasUpdates } of listed) {
-        span.bases.push({ fromMs: latestMs + 1, folder, files: [...files], ...(hasUpdates && { hasUpdates }) });
+      for (const { span, folder, files, checkpoints, hasUpdates } of listed) {
+        const more = { ...(hasUpdates && { hasUpdates }), ...(checkpoints.length > 0 && { checkpoints }) };
+        span.bases.push({ fromMs: latestMs + 1, folder, files: [...files], ...more });
         this.copied.delete(span);
       }
     };
@@ -91,7 +97,7 @@ export class Bases {
     await this.running;
   }
 
-  private async copyAll(jobs: readonly Omit<Copy, "files">[]): Promise<void> {
+  private async copyAll(jobs: readonly Omit<Copy, "files" | "checkpoints">[]): Promise<void> {
     const { signal } = this.stop;
     for (const job of jobs) {
       const { span, folder, owner } = job;
@@ -106,27 +112,47 @@ export class Bases {
         this.problem = earlier;
       };
       this.current = span;
+      const created = [folder];
       try {
         await storageOf(path).makeFolder(path);
+        const checkpoints = await this.copyFiles(span, created, signal);
         const { files } = await copyRows(
           this.client,
           span.table,
-          { folder: path, signal, onFault, onProgress },
+          { folder: path, from: { files: [], checkpoints }, signal, onFault, onProgress },
           this.pace,
         );
         const writer = new RecordWriter(path, span.table, "rows", [...files]);
         if (owner !== undefined) await this.copyUpdates(owner, writer, signal);
         await storageOf(path).syncFolder(path);
-        this.finished.push({ ...job, files: writer.files });
+        this.finished.push({ ...job, files: writer.files, checkpoints });
         this.copied.add(span);
         this.problem = undefined;
       } catch (error) {
-        await removeFiles(this.root, [folder]);
+        await removeFiles(this.root, created);
         if (signal.aborted) return;
         if (!(error instanceof FaultError)) throw error;
         onFault(error);
       }
     }
+  }
+
+  /** Adds the names of new files to `created`. Pruning keeps those of a table's last copy. */
+  private async copyFiles(span: Span, created: string[], signal: AbortSignal): Promise<Checkpoint[]> {
+    const { client, root: folder, catalog, pace, warn } = this;
+    const checkpoints: Checkpoint[] = [];
+    await withWorkers(signal, (workers) =>
+      copyCheckpoints({
+        ...{ client, workers, folder, pace, warn, table: span.table },
+        done: [],
+        earlier: span.bases.at(-1)?.checkpoints ?? [],
+        pathOf: ({ name }) => pathIn(folder, name),
+        newName: () => created[created.push(newFileName(catalog, "files")) - 1] as string,
+        onCopied: (checkpoint) => checkpoints.push(checkpoint),
+      }),
+    );
+    if (checkpoints.length > 0) await storageOf(folder).syncFolder(folder);
+    return checkpoints;
   }
 
   private async copyUpdates(owner: Owner, writer: RecordWriter, signal: AbortSignal): Promise<void> {

@@ -4,9 +4,11 @@
 // - Times are backup time (`timeline.ts`), except for `reportedMs` and `clusterCreatedMs`.
 
 import * as z from "zod";
+import { partsIn } from "../checkpoints/stored-files.js";
 import { clusterFileNames } from "../cluster/files.js";
 import { damaged } from "../faults.js";
 import {
+  checkpointSchema,
   clusterFilesSchema,
   definitionSchema,
   fileSchema,
@@ -21,18 +23,20 @@ import type { Fence } from "../storage/storage.js";
 export const catalogName = "continuous.json";
 /**
  * Format 2 is written only if release 0.3, which ignores unknown fields, would restore wrong rows. Format 3 is written
- * once the files may hold the progress of range updates, which release 0.4 takes for rows.
+ * once the files may hold the progress of range updates, which release 0.4 takes for rows. Format 4 has checkpoints.
  */
-const catalogFormats = [1, 2, 3] as const;
+const catalogFormats = [1, 2, 3, 4] as const;
 
 const time = z.number();
-const name = z.string().regex(/^\d{8,}\.(rows|changes|settings|cluster)$/);
+const name = z.string().regex(/^\d{8,}\.(rows|changes|settings|cluster|files)$/);
 const base = z.object({
   /** The copy is fuzzy. With the changes, it yields the table as of this time or any later one. */
   fromMs: time,
   /** The subfolder, or null if the table was empty. Files of changes with a lower number are older than the copy. */
   folder: name.nullable(),
   files: z.array(fileSchema),
+  /** Their files lie outside the subfolder, because later copies share them. */
+  checkpoints: z.array(checkpointSchema).readonly().optional(),
   /** The progress of range updates is complete from this copy on. */
   hasUpdates: z.boolean().optional(),
 });
@@ -44,6 +48,8 @@ const span = z.object({
   source: z.number(),
   /** Whether the span begins with the backup, with the table, or with a gap. */
   origin: z.enum(["start", "created", "gap"]),
+  /** That gap is due to a load of files. */
+  wasLoaded: z.literal(true).optional(),
   /** The span concerns the times after `beganMs`, up to and including `end.atMs`. */
   beganMs: time,
   /** The changes are complete up to `coveredMs`. */
@@ -112,7 +118,9 @@ export function readCatalog(folder: string, fence?: Fence): Promise<Catalog | un
 
 export function writeCatalog(folder: string, content: Catalog, fence?: Fence): Promise<void> {
   const hasLateTables = content.spans.some(({ lateFromMs, gaps }) => (lateFromMs ?? gaps?.[0]) !== undefined);
-  const format = content.format === 3 ? 3 : content.steadyFromMs > 0 || hasLateTables ? 2 : 1;
+  const hasCheckpoints = content.spans.some(({ bases }) => bases.some(({ checkpoints }) => checkpoints !== undefined));
+  const older = content.steadyFromMs > 0 || hasLateTables ? 2 : 1;
+  const format = hasCheckpoints ? 4 : content.format >= 3 ? content.format : older;
   return writeChecked(pathIn(folder, catalogName), { ...content, format }, { fence });
 }
 
@@ -123,7 +131,7 @@ export async function readSettings(folder: string, { name, sha256 }: Catalog["se
   return settings;
 }
 
-export function newFileName(content: Catalog, kind: "rows" | "changes" | "settings" | "cluster"): string {
+export function newFileName(content: Catalog, kind: "rows" | "changes" | "settings" | "cluster" | "files"): string {
   return `${String(content.nextNumber++).padStart(8, "0")}.${kind}`;
 }
 
@@ -134,6 +142,7 @@ export function isFileName(text: string): boolean {
 export function fileNames({ spans, settings, cluster }: Catalog): ReadonlySet<string> {
   const ofSpans = spans.flatMap(({ bases, changes }) => [
     ...bases.flatMap(({ folder }) => folder ?? []),
+    ...bases.flatMap(({ checkpoints }) => partsIn(checkpoints).map((part) => part.name)),
     ...changes.map((file) => file.name),
   ]);
   return new Set([...ofSpans, ...settings.map((file) => file.name), ...clusterFileNames(cluster)]);

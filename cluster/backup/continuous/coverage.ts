@@ -3,6 +3,7 @@
 
 import { formatDuration } from "../../../src/base/text/duration.js";
 import { isRestorable } from "../../../src/control/ledger/backup-reports.js";
+import { partsIn } from "../checkpoints/stored-files.js";
 import { refusal } from "../faults.js";
 import { type Base, type Catalog, changesAfter, type Span } from "./catalog.js";
 import { type ClockRange, clockRanges, clockTimeOf, type Interval, intersection, retentionStart } from "./timeline.js";
@@ -32,10 +33,12 @@ export function coverageOf(catalog: Catalog): Coverage {
   return { oldestMs, coveredUntilMs, gaps: joined(gaps) };
 }
 
+/** The gap of a load is no fault of the backup, and would otherwise raise an alert for the whole retention period. */
 function tableGaps(catalog: Catalog): Interval[] {
   const gaps = catalog.spans.flatMap((span) => {
     const toMs = Math.min(firstTimeOf(span), span.end?.atMs ?? catalog.coveredMs);
-    return [...(span.origin === "gap" ? [{ fromMs: span.beganMs, toMs }] : []), ...(span.gaps ?? [])];
+    const isFault = span.origin === "gap" && span.wasLoaded !== true;
+    return [...(isFault ? [{ fromMs: span.beganMs, toMs }] : []), ...(span.gaps ?? [])];
   });
   return clockRanges(catalog, catalog.oldestMs).flatMap((range) =>
     gaps.map(({ fromMs, toMs }) =>
@@ -131,7 +134,8 @@ export function baseAt(catalog: Catalog, span: Span, atMs: number): Base {
   if (base === undefined) {
     const toMs = bases[0]?.fromMs ?? end?.atMs;
     const until = toMs === undefined ? "until now" : `until ${text(toMs)}`;
-    const why = origin === "gap" ? `the backup has a gap from ${text(beganMs)}` : "its first copy was being taken";
+    const cause = span.wasLoaded ? "an import or a restore of it has left" : "the backup has";
+    const why = origin === "gap" ? `${cause} a gap from ${text(beganMs)}` : "its first copy was being taken";
     throw refusal(`${cannot}, because ${why} ${until}: ${remedy}`);
   }
   const gap = span.gaps?.find(({ fromMs, toMs }) => fromMs < atMs && atMs < toMs);
@@ -153,7 +157,7 @@ export function needsBase(span: Span, { coveredMs, retentionMs }: Catalog): bool
   const last = span.bases.at(-1);
   if (span.end !== undefined || last === undefined) return span.end === undefined;
   const changed = bytesOf(changesAfter(span, last));
-  if (changed > Math.max(minChangeBytes, 2 * bytesOf(last.files))) return true;
+  if (changed > Math.max(minChangeBytes, 2 * bytesOf([...last.files, ...partsIn(last.checkpoints)]))) return true;
   return changed > 0 && coveredMs - last.fromMs > retentionMs / 2;
 }
 

@@ -9,10 +9,11 @@ import { pause } from "../../bulk/retry.js";
 import { FaultError } from "../../client/index.js";
 import type { JournalTables } from "../../client/journal.js";
 import { lockFolder } from "../../supervisor/lock.js";
+import { partsIn } from "../checkpoints/stored-files.js";
 import { clusterFileNames } from "../cluster/files.js";
 import { openDestination } from "../destination.js";
 import { damaged, otherWriter, refusal } from "../faults.js";
-import type { FileEntry } from "../manifest.js";
+import type { FilePart } from "../manifest.js";
 import { storageOf } from "../storage/choice.js";
 import { absolute, isInBucket, pathIn } from "../storage/location.js";
 import { probeConditions } from "../storage/s3-probe.js";
@@ -138,9 +139,10 @@ async function takeOver(catalog: Catalog, writer: CatalogWriter): Promise<void> 
   await writer.write(catalog);
 }
 
-/** The files of rows and changes, with their paths in the folder as names. */
-export function recordFiles({ spans }: Catalog): FileEntry[] {
+/** The files of checkpoints, rows and changes, with their paths in the folder as names. */
+export function recordFiles({ spans }: Catalog): FilePart[] {
   return spans.flatMap(({ bases, changes }) => [
+    ...bases.flatMap(({ checkpoints }) => partsIn(checkpoints)),
     ...bases.flatMap(({ folder, files }) => files.map((file) => ({ ...file, name: join(folder ?? "", file.name) }))),
     ...changes,
   ]);

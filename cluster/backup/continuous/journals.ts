@@ -19,6 +19,8 @@ export interface Source extends JournalPosition {
   readonly origin: Span["origin"];
   /** For a new table: when it was created. */
   createdMs?: number;
+  /** A load of files has ended the previous source. */
+  wasLoaded?: true;
   /** From the latest list of tables. */
   info?: JournalTable;
 }
@@ -32,7 +34,7 @@ export interface JournalListener {
   /** Called after each reply. Reading continues when the promise resolves. */
   onRead?(): Promise<void>;
   /** Called before a source whose records were trimmed is replaced. */
-  onTrimmed?(source: Source): void;
+  onTrimmed?(source: Source, why: string): void;
 }
 
 /** Nodes keep 128 records of a fragment in memory. Passes are spaced so that they rarely need older ones. */
@@ -96,7 +98,9 @@ export class Journals {
   }
 
   positions(): JournalPosition[] {
-    return [...this.sources.values()].map(({ origin: _, createdMs: __, info: ___, ...position }) => position);
+    return [...this.sources.values()].map(
+      ({ origin: _, createdMs: __, info: ___, wasLoaded: ____, ...position }) => position,
+    );
   }
 
   /** The time to wait after a pass, adapted to the rate of records. */
@@ -293,6 +297,7 @@ export class Journals {
   private begin(
     { name, id, valuesOf, holdsUpdates, info }: Pick<Source, "name" | "id" | "valuesOf" | "holdsUpdates" | "info">,
     origin: Span["origin"],
+    wasLoaded = false,
   ) {
     const source = this.catalog.nextNumber++;
     const cursor = origin === "created" ? "start" : "now";
@@ -306,6 +311,7 @@ export class Journals {
       heads: {},
       origin,
       ...(info && { info }),
+      ...(wasLoaded && { wasLoaded }),
     });
   }
 
@@ -314,18 +320,22 @@ export class Journals {
     this.order.forget(source);
   }
 
-  private replace(source: Source, { code }: FaultError): void {
-    if (code === "TRIMMED") this.listener.onTrimmed?.(source);
-    this.restart(source, code === "TRIMMED" ? "the log no longer holds its changes" : "its log was rolled back");
+  private replace(source: Source, { code, detail }: FaultError): void {
+    const wasLoaded = detail.wasLoaded === true;
+    const missing = wasLoaded
+      ? "an import or a restore has loaded files into it"
+      : "the log no longer holds its changes";
+    if (code === "TRIMMED") this.listener.onTrimmed?.(source, missing);
+    this.restart(source, code === "TRIMMED" ? missing : "its log was rolled back", wasLoaded);
   }
 
   /** Without the locks of a unique index, the order of its table's writes is unknown too. */
-  private restart(lost: Source, why: string): void {
+  private restart(lost: Source, why: string, wasLoaded = false): void {
     const indexed = [...this.sources.values()].filter(({ name }) => name === lost.valuesOf);
     for (const source of [lost, ...indexed]) {
       if (!this.sources.has(source.source)) continue;
       this.end(source);
-      this.begin(source, this.order.passMs === 0 ? "start" : "gap");
+      this.begin(source, this.order.passMs === 0 ? "start" : "gap", wasLoaded);
       if (this.isBackedUp(source)) this.listener.warn(`${source.name} has a gap and is copied again: ${why}`);
     }
   }

@@ -4,7 +4,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Hash } from "../../../src/base/kernel/hash.js";
 import type { Row } from "../../client/index.js";
-import { latestRows } from "../contents.js";
+import { type History, keyedTableOf, latestRows } from "../contents.js";
 import { damaged } from "../faults.js";
 import { type BackupRecord, readRecords } from "../record-file.js";
 import type { SavedTable, Snapshot } from "../saved-table.js";
@@ -52,7 +52,9 @@ async function caughtUp(folder: string, first: Catalog, atMs: number): Promise<C
 function tableAt(folder: string, span: Span, atMs: number, catalog: Catalog, hash: Hash): SavedTable {
   const [current] = inForceFrom(span.definitions, atMs);
   if (current === undefined) throw damaged(folder, `it lacks the definition of ${span.table}`);
+  const base = span.bases.findLast(({ fromMs }) => fromMs <= atMs);
   return {
+    files: base?.checkpoints && historyAt(folder, span, base, atMs),
     entry: current.definition,
     lastLsn: span.lastLsn,
     lastLsnMs: clockTimeOf(catalog, span.end?.coveredMs ?? span.lateFromMs ?? catalog.coveredMs),
@@ -70,15 +72,23 @@ export async function* contentsAt(
   hash: Hash,
   perShare?: number,
 ): AsyncGenerator<readonly Row<object>[]> {
+  yield* latestRows(historyAt(folder, span, base, atMs), hash, perShare);
+}
+
+function historyAt(folder: string, span: Span, base: Base, atMs: number): History {
   const files = changesAfter(span, base).filter(({ fromMs }) => fromMs < atMs);
   async function* changes(): AsyncGenerator<readonly BackupRecord[]> {
     for (const file of files)
       for await (const block of readRecords(folder, file, true)) yield block.filter(({ timeMs = 0 }) => timeMs < atMs);
   }
-  const changeCount = files.reduce((sum, { records }) => sum + records, 0);
-  yield* latestRows(
-    { folder: pathIn(folder, base.folder ?? ""), rowFiles: base.files, changeCount, changes },
-    hash,
-    perShare,
-  );
+  const definition = span.definitions[0]?.definition;
+  if (definition === undefined) throw damaged(folder, `it lacks the definition of ${span.table}`);
+  return {
+    table: keyedTableOf(definition),
+    folder: pathIn(folder, base.folder ?? ""),
+    checkpoints: base.checkpoints && { list: base.checkpoints, pathOf: ({ name }) => pathIn(folder, name) },
+    rowFiles: base.files,
+    changeCount: files.reduce((sum, { records }) => sum + records, 0),
+    changes,
+  };
 }

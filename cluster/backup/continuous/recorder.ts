@@ -52,7 +52,7 @@ export class Recorder {
     this.journals = new Journals(client, catalog, this.order, { warn });
     this.spans = new Spans(client, catalog);
     this.changes = new ChangeWriter(folder, catalog);
-    this.bases = new Bases(client, folder, catalog, this.changes, pace);
+    this.bases = new Bases(client, folder, catalog, this.changes, pace, warn);
     this.coverage = coverageOf(catalog);
   }
 
@@ -115,7 +115,7 @@ export class Recorder {
     await cluster?.copyLogins();
     if (catalog.coveredMs === 0) catalog.oldestMs = untilMs;
     catalog.coveredMs = Math.max(catalog.coveredMs, untilMs);
-    if (journals.updatedTables().size > 0) catalog.format = 3;
+    if (journals.updatedTables().size > 0 && catalog.format < 3) catalog.format = 3;
     catalog.positions = this.journals.positions();
     catalog.pending = encodePending(this.order.save());
     const before = fileNames(catalog);

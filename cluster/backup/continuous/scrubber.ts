@@ -4,7 +4,7 @@
 import { createHash } from "node:crypto";
 import { pause } from "../../bulk/retry.js";
 import { damaged } from "../faults.js";
-import type { FileEntry } from "../manifest.js";
+import type { FilePart } from "../manifest.js";
 import { storageOf } from "../storage/choice.js";
 import { isInBucket, pathIn } from "../storage/location.js";
 import { type Catalog, fileNames, readCatalog } from "./catalog.js";
@@ -13,6 +13,8 @@ import { checkSizes, recordFiles, useNewFolder } from "./folder.js";
 /** Listing a bucket takes a paid request for every thousand objects. */
 const sizesEveryMs = { folder: 10_000, bucket: 600_000 };
 const checksumsEveryMs = 86_400_000;
+/** No node paces these reads. This still verifies several terabytes a day. */
+const maxBytesPerS = 64 * 1024 * 1024;
 
 export class Scrubber {
   /** When the checksum of each file was last found correct. */
@@ -52,12 +54,12 @@ export class Scrubber {
     for (const file of recordFiles(catalog)) if (!this.verifiedMs.has(file.name)) await this.verifyChecksum(file);
   }
 
-  private async verifyChecksum({ name, bytes, sha256 }: FileEntry): Promise<void> {
+  private async verifyChecksum({ name, bytes, sha256 }: FilePart): Promise<void> {
     const path = pathIn(this.folder, name);
     const hash = createHash("sha256");
     for await (const chunk of storageOf(path).read(path, bytes)) {
       hash.update(chunk);
-      await pause((1000 * chunk.length) / this.rateBytes, this.signal);
+      await pause((1000 * chunk.length) / Math.min(this.rateBytes, maxBytesPerS), this.signal);
       this.signal.throwIfAborted();
     }
     if (hash.digest("hex") !== sha256) throw damaged(path, "its SHA-256 does not match", useNewFolder);

@@ -58,13 +58,27 @@ export class Spans {
     }
   }
 
-  private begin({ name: table, source, origin, createdMs }: Source, passMs: number, hasUpdates: boolean): Span {
+  private begin(
+    { name: table, source, origin, createdMs, wasLoaded }: Source,
+    passMs: number,
+    hasUpdates: boolean,
+  ): Span {
     const { coveredMs, spans } = this.catalog;
     const freeMs = spans.findLast((span) => span.table === table)?.end?.atMs ?? 0;
     const beganMs = Math.max(coveredMs, freeMs, origin === "created" ? Math.min(createdMs ?? passMs, passMs) : 0);
     const bases =
       origin === "created" ? [{ fromMs: beganMs, folder: null, files: [], ...(hasUpdates && { hasUpdates }) }] : [];
-    const span = { table, source, origin, beganMs, lastLsn: 0, definitions: [], bases, changes: [] };
+    const span = {
+      table,
+      source,
+      origin,
+      beganMs,
+      lastLsn: 0,
+      definitions: [],
+      bases,
+      changes: [],
+      ...(wasLoaded && { wasLoaded }),
+    };
     spans.push(span);
     return span;
   }

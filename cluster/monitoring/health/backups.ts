@@ -28,7 +28,7 @@ function progressCheck({ name: backup, oldestMs, coveredUntilMs, lagMs, reportAg
   const why = problem ?? (isSilent ? `it has not reported for ${formatDuration(reportAgeMs)}` : "it is catching up");
   const remedy =
     problem === undefined && !isSilent
-      ? "if the lag does not shrink, raise --rate or give the backup a faster machine"
+      ? "if the lag does not shrink, raise or omit --rate, or give the backup a faster machine"
       : `fix the cause and keep foreshard backup --continuous running, or retire it: foreshard backup --forget '${backup}'`;
   const state = lagMs > thresholds.veryLateBackupMs ? "wrong" : "warning";
   const found = `${backup} ${isUsable ? "is behind" : "cannot be restored yet"} (${lag}): ${why}`;

@@ -17,6 +17,7 @@ import type {
   StorageOutlook,
   TableInfo,
 } from "../../client/index.js";
+import { staleText } from "../messages/forecast.js";
 import { thresholds } from "../tuning.js";
 import { type Check, check } from "./check-result.js";
 import { type Measurements, measuredChecks } from "./measurements.js";
@@ -223,6 +224,14 @@ function forecasters({ forecasters: all, measured }: Findings): Check {
       "warning",
       "no forecaster is reporting",
       `Start the cluster with --forecasters 1 or more; ${firstForecast}`,
+    );
+  const stale = staleText(all);
+  if (stale !== undefined)
+    return check(
+      "forecasters",
+      "warning",
+      `${stale}, so no node is removed`,
+      "Check that NATS has room for the stream FORESHARD_LOAD, and that the forecaster has CPU; it catches up by itself",
     );
   const failing = all.filter(({ fitsFailed }) => fitsFailed > 0);
   const behind = all.filter(({ fitWaitMs }) => fitWaitMs > 10 * 60_000);

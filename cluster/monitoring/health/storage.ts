@@ -2,7 +2,7 @@
 
 import * as z from "zod";
 import type { StorageOutlook } from "../../../src/control/health/report.js";
-import { sizeText, storageRemedy, storageSummary } from "../../../src/control/storage/texts.js";
+import { restoreTimeText, sizeText, storageRemedy, storageSummary } from "../../../src/control/storage/texts.js";
 import { type Check, check } from "./check-result.js";
 
 export const storageOutlookSchema: z.ZodType<StorageOutlook> = z.object({
@@ -31,7 +31,6 @@ export function storageChecks(outlook: StorageOutlook | undefined, mayGrow: bool
       ({ table, bytes, bytesPerDay }) =>
         `${table} takes ${sizeText(bytes)}, and grows by ${sizeText(bytesPerDay)} a day`,
     );
-  return [
-    { ...check("storage", isHandled || remedy === "" ? "well" : "warning", storageSummary(outlook), remedy), evidence },
-  ];
+  const found = `${storageSummary(outlook)}; ${restoreTimeText(outlook)}`;
+  return [{ ...check("storage", isHandled || remedy === "" ? "well" : "warning", found, remedy), evidence }];
 }

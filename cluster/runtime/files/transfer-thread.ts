@@ -1,19 +1,30 @@
-// The functions of the thread that serves a node's checkpoints and fetches those of others.
+// The functions of the thread that serves a node's checkpoints, fetches those of others, and receives uploads.
 // A transfer that has been idle for a minute is forgotten, and its folder deleted.
 
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Msg } from "nats";
 import type { FetchProgress } from "../../../src/base/kernel/effect.js";
-import { pack, unpack } from "../../../src/base/kernel/msgpack.js";
+import { unpackInPlace } from "../../../src/base/kernel/msgpack.js";
 import { subjects } from "../../../src/base/names/subjects.js";
 import { behindRequests, lowerThreadPriority } from "../../platform/thread-priority.js";
 import { IoBudget } from "../../store/io.js";
 import { type Connection, openConnection } from "../connection.js";
+import { type Incoming, incomingOf, openClientImports } from "../incoming.js";
 import type { NatsAddress } from "../nats-address.js";
 import { Download } from "./download.js";
-import { checksumBytes, fileRequest, maxPieceBytes, offeredName, sealReply } from "./protocol.js";
+import { linkTo } from "./link.js";
+import {
+  checksumBytes,
+  type FileList,
+  type FileRequest,
+  fileRequest,
+  maxPieceBytes,
+  offeredName,
+  replyWith,
+  sealReply,
+} from "./protocol.js";
+import { Reception } from "./upload.js";
 
 export interface Setup {
   readonly node: string;
@@ -29,12 +40,12 @@ interface Transfer {
   readonly folder: string;
   readonly state?: OfferState;
   readonly download?: Download;
+  readonly reception?: Reception;
   /** Counted instead of timed, so that a frozen process does not forget its transfers when it wakes. */
   idleTicks: number;
 }
 
 const expiry = { tickMs: 20_000, ticks: 3 };
-const requestTimeoutMs = 3000;
 /** By the name of their folder. */
 const transfers = new Map<string, Transfer>();
 /** Serves every reply, because the connection copies it at once. */
@@ -75,9 +86,27 @@ export async function fetch({ setup, source, name, maxBytes }: Fetch): Promise<F
   }
 }
 
+/** Resolves once a client has sent all files, or with false if the name is in use. */
+export async function receive({ setup, name }: { setup: Setup; name: string }): Promise<boolean> {
+  if (transfers.has(name)) return false;
+  const folder = join(setup.dir, name);
+  const reception = new Reception(folder);
+  transfers.set(name, { folder, reception, idleTicks: 0 });
+  await Promise.all([connect(setup), reception.completed]);
+  return true;
+}
+
 export function verified(name: string): void {
   const transfer = transfers.get(name);
   if (transfer !== undefined) transfer.idleTicks = 0;
+  if (transfer?.reception !== undefined) transfer.reception.isVerified = true;
+}
+
+/** The files then stay for long enough to be kept. */
+export function isReceived(name: string): boolean {
+  const isVerified = transfers.get(name)?.reception?.isVerified === true;
+  if (isVerified) verified(name);
+  return isVerified;
 }
 
 export function keep(name: string): void {
@@ -87,21 +116,26 @@ export function keep(name: string): void {
 export function discard(name: string): void {
   const transfer = transfers.get(name);
   transfers.delete(name);
+  transfer?.reception?.abandon();
   if (transfer !== undefined) fs.rm(transfer.folder, { recursive: true, force: true }, () => undefined);
 }
 
 function connect(setup: Setup): Promise<Connection> {
   const { address, node } = setup;
-  connecting ??= openConnection({ address, name: `${node}-files`, waitOnFirstConnect: false }).then((opened) => {
+  connecting ??= openConnection({
+    address,
+    name: `${node}-files`,
+    waitOnFirstConnect: false,
+    reusesBuffers: true,
+  }).then((opened) => {
     if (!opened.ok) {
       connecting = undefined;
       throw new Error(opened.fault.message);
     }
-    opened.value.subscribe(subjects.files(node), (message) => {
-      void serve(message, setup)
-        .catch(() => message.respond())
-        .catch(() => undefined);
-    });
+    const take = (incoming: Incoming): void => void serve(opened.value, incoming, setup).catch(() => undefined);
+    for (const subject of [subjects.files(node), subjects.clientFiles(node)])
+      opened.value.subscribe(subject, (message) => take(incomingOf(message)));
+    openClientImports(opened.value).subscribe(subjects.clientFiles(node), take);
     return opened.value;
   });
   return connecting;
@@ -113,38 +147,67 @@ async function pace({ budget }: Setup, bytes: number): Promise<void> {
 }
 
 function downloadOf(connection: Connection, setup: Setup, source: string, name: string): Download {
-  const link = {
-    request: async (request: unknown) =>
-      (await connection.nats.request(subjects.files(source), pack(request), { timeout: requestTimeoutMs })).data,
-    pace: (bytes: number) => pace(setup, bytes),
-    pieceBytes: Math.min(maxPieceBytes, connection.maxBodyBytes() - checksumBytes),
-    retryMs: 50,
-  };
+  const link = { ...linkTo(connection, subjects.files(source)), pace: (bytes: number) => pace(setup, bytes) };
   return new Download(link, name, join(setup.dir, name));
 }
 
-/** Rejects if this node does not have what is asked for. */
-async function serve(message: Msg, setup: Setup): Promise<unknown> {
-  const unpacked = unpack(message.data);
-  const request = fileRequest.parse(unpacked.ok && unpacked.value);
-  const transfer = transfers.get(offeredName(request.name));
-  if (transfer === undefined || transfer.state === "failed") throw new Error("no such checkpoint");
-  const { folder, state } = transfer;
-  transfer.idleTicks = 0;
-  if (request.kind === "read") {
-    await pace(setup, request.length);
-    const reply = piece.subarray(0, request.length + checksumBytes);
-    const fd = fs.openSync(join(folder, request.file), "r");
-    try {
-      if (fs.readSync(fd, reply, 0, request.length, request.offset) < request.length) throw new Error("end of file");
-    } finally {
-      fs.closeSync(fd);
-    }
-    return message.respond(sealReply(reply));
+async function serve(connection: Connection, { msg, reply }: Incoming, setup: Setup): Promise<void> {
+  if (!reply) return;
+  try {
+    const unpacked = unpackInPlace(msg.data);
+    const request = fileRequest.parse(unpacked.ok && unpacked.value);
+    if (request.kind === "read") await pace(setup, request.length);
+    if (request.kind !== "write" && request.kind !== "finish") return connection.publish(reply, give(request));
+    // The piece's bytes do not outlast an await.
+    const answer = await take(request);
+    if (request.kind === "write") await pace(setup, request.bytes.length);
+    connection.publish(reply, answer);
+  } catch {
+    connection.publish(reply);
   }
+}
+
+/** Throws if this node does not know the transfer. */
+function use(name: string): Transfer {
+  const transfer = transfers.get(name);
+  if (transfer === undefined || transfer.state === "failed") throw new Error("no such transfer");
+  transfer.idleTicks = 0;
+  return transfer;
+}
+
+async function take(request: Extract<FileRequest, { kind: "write" | "finish" }>): Promise<Buffer> {
+  const reception = transfers.get(request.name)?.reception && use(request.name).reception;
+  // A client may ask before the node's thread has heard of the upload.
+  if (request.kind === "finish" && request.files === undefined) return replyWith(reception === undefined ? null : true);
+  if (reception === undefined) throw new Error("no such upload");
+  if (request.kind === "write") return replyWith(await reception.write(request));
+  reception.finish(request.files ?? []);
+  return replyWith(reception.isVerified);
+}
+
+function give(request: Extract<FileRequest, { kind: "list" | "read" | "done" }>): Buffer {
+  const { folder, state } = use(offeredName(request.name));
   if (request.kind === "done") discard(offeredName(request.name));
-  const isListed = request.kind === "list" && state === "ready";
-  const sizeOf = (file: string) => ({ file, bytes: fs.statSync(join(folder, file)).size });
-  const list = pack(isListed ? fs.readdirSync(folder).map(sizeOf) : null);
-  return message.respond(sealReply(Buffer.concat([list, Buffer.alloc(checksumBytes)])));
+  if (request.kind !== "read")
+    return replyWith(
+      request.kind === "list" && state === "ready" ? fs.readdirSync(folder).map((file) => entryOf(folder, file)) : null,
+    );
+  const reply = piece.subarray(0, request.length + checksumBytes);
+  const fd = fs.openSync(join(folder, request.file), "r");
+  try {
+    if (fs.readSync(fd, reply, 0, request.length, request.offset) < request.length) throw new Error("end of file");
+  } finally {
+    fs.closeSync(fd);
+  }
+  return sealReply(reply);
+}
+
+/** A checkpoint's table and blob files are links to those of its instance. */
+function entryOf(folder: string, file: string): FileList[number] {
+  const { size, ino, mtimeNs } = fs.statSync(join(folder, file), { bigint: true });
+  return {
+    file,
+    bytes: Number(size),
+    ...(/\.(sst|blob)$/.test(file) && { tag: `${ino.toString(36)}-${mtimeNs.toString(36)}` }),
+  };
 }

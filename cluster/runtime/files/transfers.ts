@@ -1,4 +1,4 @@
-// Performs the effects that move a replica's files between nodes. The work is done by a thread with its own connection
+// Performs the effects that move a replica's files between nodes and clients. The work is done by a thread with its own connection
 // to NATS (`transfer-thread.ts`), which starts with the first transfer. Received files are verified on another, because
 // that may wait for the disk.
 
@@ -46,13 +46,25 @@ export class FileTransfers {
     try {
       const progress = await this.thread.call("fetch", { setup: this.setup, source, name, maxBytes });
       if ("failure" in progress || progress.bytes < progress.totalBytes) return progress;
-      await this.verifier.call("verify", join(this.setup.dir, name));
-      await this.thread.call("verified", name);
+      await this.verify("verify", name);
       return progress;
     } catch (error) {
       this.thread.call("discard", name).catch(() => undefined);
       return { failure: error instanceof Error ? error.message : String(error) };
     }
+  }
+
+  /** The client learns of any failure when it sends. */
+  accept(name: string): void {
+    this.thread
+      .call("receive", { setup: this.setup, name })
+      .then((isNew) => (isNew ? this.verify("verifyUpload", name) : undefined))
+      .catch(() => this.thread.call("discard", name))
+      .catch(() => undefined);
+  }
+
+  isReceived(name: string): Promise<boolean> {
+    return this.thread.call("isReceived", name).catch(() => false);
   }
 
   /** The store takes these files over, so they must not expire. */
@@ -62,5 +74,10 @@ export class FileTransfers {
 
   async close(): Promise<void> {
     await Promise.all([this.thread.close(), this.verifier.close()]);
+  }
+
+  private async verify(how: keyof typeof verifierThread, name: string): Promise<void> {
+    await this.verifier.call(how, join(this.setup.dir, name));
+    await this.thread.call("verified", name);
   }
 }

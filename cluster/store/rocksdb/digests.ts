@@ -26,14 +26,20 @@ const exported = z.array(z.tuple([z.string(), z.string().nullable(), z.number(),
 const exportedName = "digests.json";
 
 export function exportBuckets(keys: InstanceKeys, rows: KeyRange, folder: string): void {
-  const buckets = [...keys.range(keyRangeOf(bucketRange(boundsOf(rows))), {})]
-    .flatMap((entry) => decodeBucket(entry) ?? [])
+  const buckets = [...keys.range(keyRangeOf(bucketRange(boundsOf(rows))), {})].flatMap(
+    (entry) => decodeBucket(entry) ?? [],
+  );
+  writeBuckets(buckets, rows, folder);
+}
+
+export function writeBuckets(buckets: readonly StoredBucket[], rows: KeyRange, folder: string): void {
+  const listed = buckets
     .map((bucket) => ({ ...keyRangeOf(bucket), ...bucket.digest }))
     .filter(({ to }) => to <= rows.to)
     .map(({ from, to, rows: count, bytes, sum }) => {
       return [from.slice(headLength), to === rows.to ? null : to.slice(headLength), count, bytes, String(sum)];
     });
-  writeFileSync(join(folder, exportedName), JSON.stringify(buckets));
+  writeFileSync(join(folder, exportedName), JSON.stringify(listed));
 }
 
 /** Without the file, as when a flush is repeated after the folder was renamed, the buckets are computed from the rows. */

@@ -131,6 +131,21 @@ export function readAllBlocks(folder: string): void {
   }
 }
 
+/** Throws unless the folder has all files of an instance. */
+export function checkComplete(folder: string): void {
+  RocksDatabase.open(folder, { ...options, readOnly: true, noBlockCache: true }).close();
+}
+
+interface OpenOptions extends Pick<RocksDatabaseOptions, "readOnly" | "noBlockCache"> {
+  /** Values are not copied, and last only until this thread's next read. */
+  readonly lendsValues?: boolean;
+}
+
+const lendingEncoder: NonNullable<RocksDatabaseOptions["encoder"]> = {
+  encode: (value) => value,
+  decode: (lent, bounds) => new Uint8Array(lent.buffer, lent.byteOffset, bounds?.end ?? lent.length),
+};
+
 export class Instance {
   readonly db: RocksDatabase;
   private readonly appliedKey: Bytes;
@@ -138,8 +153,13 @@ export class Instance {
   private snapshot: Transaction | undefined;
 
   /** `table` is empty for the shared instance. Blocks while it opens an instance that no other thread has open. */
-  constructor(folder: string, table: string) {
-    this.db = RocksDatabase.open(folder, { ...options, keyEncoder: keyEncoderOf(keyBytes(table)) });
+  constructor(folder: string, table: string, { lendsValues, ...how }: OpenOptions = {}) {
+    this.db = RocksDatabase.open(folder, {
+      ...options,
+      ...how,
+      ...(lendsValues && { encoder: lendingEncoder }),
+      keyEncoder: keyEncoderOf(keyBytes(table)),
+    });
     this.appliedKey = keyBytes(`\u0001${table}applied`);
     this.litterKey = keyBytes(`\u0001${table}litter`);
   }

@@ -277,13 +277,16 @@ export class Instances {
   }
 
   private async compact({ instance, litter }: Open): Promise<void> {
-    const before = instance.fileBytes;
+    const [before, { keys, bytes }] = [instance.fileBytes, litter];
     Object.assign(litter, { keys: 0, bytes: 0 });
     try {
       await instance.db.compact({ bottommost: true });
+      // An automatic compaction that overtakes this one drops the keys of large values, but keeps their files.
+      if (instance.blobGarbageBytes > 0) await instance.db.compact({ bottommost: true });
       instance.markLitter(litter);
       this.countCompaction(before - instance.fileBytes);
     } catch {
+      Object.assign(litter, { keys: litter.keys + keys, bytes: litter.bytes + bytes });
       this.counts.failed++;
       await sleep(tuning.compactionRetryMs, undefined, { ref: false });
     }

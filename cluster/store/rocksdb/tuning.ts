@@ -43,14 +43,18 @@ export interface Sizing {
   readonly sliceBytes: number;
 }
 
+/** Tests with few rows lower this. */
+export function ownInstanceBytes(): number {
+  return Number(process.env.FORESHARD_STORE_INSTANCE_BYTES ?? 16 * MiB);
+}
+
 /** The write buffers get half of the store's memory, and the block cache the rest. */
 export function sizingFor(storeBytes: number): Sizing {
   const writeBufferBytes = Math.min(storeBytes / 2, tuning.maxWriteBufferBytes);
   return {
     blockCacheBytes: Math.round(storeBytes - writeBufferBytes),
     writeBufferBytes,
-    // Tests with few rows lower this.
-    ownInstanceBytes: Number(process.env.FORESHARD_STORE_INSTANCE_BYTES ?? 16 * MiB),
+    ownInstanceBytes: ownInstanceBytes(),
     maxInstances: Math.min(1024, Math.floor(storeBytes / (600 * KiB))),
     sliceKeys: 4096,
     sliceBytes: 4 * MiB,

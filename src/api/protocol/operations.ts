@@ -20,6 +20,7 @@ import { isGroup } from "../../prediction/load/group.js";
 import { maxLocalNodes } from "../options/declarations.js";
 import { tableChanges } from "./admin.js";
 import { count, uniqueScope } from "./fields.js";
+import { fileOperations } from "./file-operations.js";
 import { journalOperations } from "./journal-operations.js";
 import { at, atLeaders, atLeadersAs, type Operation, type Place } from "./operation.js";
 import { tenantOperations } from "./tenant-operations.js";
@@ -459,6 +460,7 @@ export const operations = {
     answer: "{quiet, kept}",
   }),
   ...journalOperations,
+  ...fileOperations,
   move: atLeadersAs({
     description: "move a fragment's replica, or only its primary role, to another node",
     body: z.strictObject({

@@ -8,6 +8,7 @@ import type { Immutable } from "../../base/kernel/immutable.js";
 import { maybe } from "../../base/kernel/listed.js";
 import { fingerprintBytes, maxFingerprints } from "../../data/fragment/delta.js";
 import { fanOut, maxDifferences } from "../../data/fragment/digest.js";
+import { checkpointFields, describedFragment, loadFields, transferName, uploadFields } from "./file-operations.js";
 
 /** Maximum locks in one reply; the oldest are reported. */
 export const maxReportedLocks = 1024;
@@ -87,7 +88,20 @@ const request = z.discriminatedUnion("kind", [
     prefix: whole.optional(),
   }),
   /** Asks for the replica's files under a new name. Sent only to a source whose chunk had `hasFiles`. */
-  z.object({ kind: z.literal("files"), fragment: whole, name: z.string().regex(/^[0-9a-f]{16}$/) }),
+  z.object({ kind: z.literal("files"), fragment: whole, name: transferName }),
+  /** Sent by routers; see `file-operations.ts`. */
+  z.object({ kind: z.literal("describe"), fragment: whole }),
+  z.object({ kind: z.literal("checkpoint"), fragment: whole, ...checkpointFields }),
+  z.object({ kind: z.literal("upload"), fragment: whole, ...uploadFields }),
+  z.object({ kind: z.literal("load"), fragment: whole, ...loadFields }),
+  /** Sent by the primary until the reply is `done`: the uploaded files are durable, for a load after this record. */
+  z.object({
+    kind: z.literal("attachUpload"),
+    fragment: whole,
+    lsn: whole,
+    hash: bytes,
+    ...z.object(loadFields).pick({ name: true, rules: true, mayExpire: true }).shape,
+  }),
   /** Requests a page of the table's change history that starts at a record of this fragment or of an ancestor. */
   z.object({
     kind: z.literal("history"),
@@ -187,7 +201,7 @@ const chunk = z.object({
 export type CopyChunk = Immutable<z.output<typeof chunk>>;
 
 /** Describes the source's checkpoint, with what a destination otherwise derives from the rows. */
-const fileOffer = z.object({
+export const fileOffer = z.object({
   lsn: whole,
   hash: bytes,
   shape,
@@ -300,7 +314,10 @@ const found = z.union([
   z.object({ early: z.object({ fragment: whole, chunk: whole }) }),
   /** See `src/replication/tracking/summary.ts`. Empty if the node does not have the requested record. */
   z.object({ history: bytes }),
-  z.object({ files: fileOffer }),
+  /** `rows` does not count the locks. */
+  z.object({ files: fileOffer, rows: z.number() }),
+  z.object({ described: describedFragment }),
+  z.object({ done: z.boolean() }),
   z.object({ window }),
   z.object({ pulled }),
   z.object({ digest }),

@@ -47,6 +47,8 @@ export const featureVersions = {
   splittableIndexes: 5,
   /** A node may convert its store to RocksDB. */
   convertedStores: 5,
+  /** Backups take the files of replicas, and restores and imports load files. */
+  clientFiles: 5,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

@@ -113,7 +113,7 @@ export interface StoreSpan extends StoreClear {
 /** The files are complete and verified once `bytes` has reached `totalBytes`. After a failure, they are deleted. */
 export type FetchProgress = { readonly bytes: number; readonly totalBytes: number } | { readonly failure: string };
 
-/** Files from another node, with all `rows` and their index entries. The commit that adds them must clear `rows`. */
+/** Files from another node or a client, with all `rows` and their index entries. The commit that adds them must clear `rows`. */
 export interface ReceivedFiles {
   readonly name: string;
   readonly rows: StoreClear;
@@ -207,6 +207,10 @@ export type Effect =
       readonly maxBytes: number;
       readonly ticket: Ticket;
     }
+  /** Lets a client send files under this name. They are deleted if no commit takes them soon afterwards. */
+  | { readonly kind: "acceptUpload"; readonly name: string }
+  /** Answer: `answered`, with whether those files are complete and verified. */
+  | { readonly kind: "findUpload"; readonly name: string; readonly ticket: Ticket }
   /**
    * Loads `reads` into the store's cache, concurrently and off the event loop. Answer: `prefetched`, even if a read
    * fails. `background` reads share the host's I/O budget and yield to the others.

@@ -100,6 +100,8 @@ export const subjects = {
   peer: (node: NodeId) => `foreshard.node.${token(node)}.peer`,
   /** The files of replicas, which a node serves on a connection of its own. */
   files: (node: NodeId) => `foreshard.node.${token(node)}.files`,
+  /** The same for clients. It has the form of `direct`, so that the permissions of nodes and operators cover it. */
+  clientFiles: (node: NodeId) => `foreshard.query._files.write.${token(node)}~files`,
   /** The public service: `foreshard.query.<table>.<op>`. */
   query: (table: string, op: string) => `foreshard.query.${token(table)}.${token(op)}`,
   queries: "foreshard.query.*.*",

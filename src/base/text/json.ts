@@ -45,11 +45,12 @@ function parseJson(text: string, reviver?: (name: string, value: unknown) => unk
   }
 }
 
-/** Fast path: only a run of 16 digits needs a closer check. */
-const longDigits = /\d{16}/;
+/** Fast path: only a run of 16 digits needs a closer check. Without a quantifier, the search skips most characters. */
+const longDigits = new RegExp("\\d".repeat(16));
 
 /** Fast path: only a long mantissa or a tiny magnitude can be rounded. */
-const mayRound = /[\d.]{16}|\d[eE]-\d{3}/;
+const longMantissa = new RegExp("[\\d.]".repeat(16));
+const tinyMagnitude = /\d[eE]-\d\d\d/;
 
 interface Span {
   readonly from: number;
@@ -58,7 +59,7 @@ interface Span {
 
 /** The first number that `readJsonWithBigInts` rounds, as the text spells it. */
 export function firstRoundedNumber(text: string): string | undefined {
-  if (!mayRound.test(text)) return undefined;
+  if (!longMantissa.test(text) && !tinyMagnitude.test(text)) return undefined;
   const found = findNumber(text, 0, (number) => roundsDigits(number) && !losesDigits(number));
   return found === undefined ? undefined : text.slice(found.from, found.to);
 }

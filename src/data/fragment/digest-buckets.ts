@@ -24,7 +24,7 @@ export interface BucketSize {
 }
 
 /** Smaller buckets would add more writes to each flush, and larger ones more reads to each split. */
-const defaultSize: BucketSize = { rows: 8192, bytes: 8 * 1024 * 1024 };
+export const defaultBucketSize: BucketSize = { rows: 8192, bytes: 8 * 1024 * 1024 };
 
 interface Bucket {
   readonly from: string;
@@ -64,7 +64,7 @@ export class DigestBuckets implements DigestControl {
 
   constructor(
     private readonly hash: Hash,
-    private readonly size: BucketSize = defaultSize,
+    private readonly size: BucketSize = defaultBucketSize,
   ) {
     this.load([]);
   }

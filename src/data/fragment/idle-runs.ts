@@ -27,7 +27,8 @@ const keptForRecords = 1000;
 /** The runs once `record` is applied, oldest first. */
 export function idleRunsAfter({ lsn, hash, idleRuns }: LogEnd, record: FragmentRecord): LogEnd["idleRuns"] {
   const last = idleRuns?.at(-1);
-  if (record.kind === "data" || record.mark !== undefined || record.skipsFrom !== undefined || lsn === 0)
+  const changesRows = record.kind === "data" || record.kind === "load";
+  if (changesRows || record.mark !== undefined || record.skipsFrom !== undefined || lsn === 0)
     return last !== undefined && record.lsn - (last[3] ?? last[0]) <= keptForRecords ? idleRuns : undefined;
   const continues = last?.[0] === lsn && last[1].at(-1) === shortHash(hash);
   const hashes = [...(continues ? last[1] : [shortHash(hash)]), shortHash(record.hash)].slice(-maxHashes);

@@ -62,7 +62,7 @@ export class JournalBuffer {
 
   constructor(
     private readonly table: KeyedTable,
-    private readonly detail: JournalDetail,
+    readonly detail: JournalDetail,
     private readonly wantedBytes = maxPageBytes,
   ) {}
 

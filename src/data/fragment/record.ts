@@ -28,14 +28,21 @@ import { SectionReader, sectionsBytes, writeSections } from "./sections.js";
  * - `seal`: the last record before a merge into the left neighbour.
  * - `absorb`: merges the right neighbour, and continues beyond its LSNs.
  * - `redirect`: the last record of a log segment; the log continues in another stream.
+ * - `load`: the empty fragment gets the rows of the files that its replicas have attached. From cluster version 5.
  */
-export type RecordKind = (typeof kinds)[number];
+export type RecordKind = (typeof kinds)[number] | "load";
 /** The index of each kind is its code in a record. */
 const kinds = ["data", "epoch", "checkpoint", "rebase", "verify", "split", "seal", "absorb", "redirect"] as const;
 /** The code of a `verify` record with `isQuick`. */
 const quickVerifyCode = 9;
 /** The code of a `rebase` record with `skipsFrom`, which takes the place of a mark. */
 const skippingRebaseCode = 10;
+const loadCode = 11;
+const laterKinds: Partial<Record<number, RecordKind>> = {
+  [quickVerifyCode]: "verify",
+  [skippingRebaseCode]: "rebase",
+  [loadCode]: "load",
+};
 
 /** A change of one row or lock entry. Without a document it is a deletion. */
 export interface RowChange {
@@ -147,6 +154,7 @@ function trailerBytes({ mark, skipsFrom }: RecordBody): number {
 
 function kindCode({ kind, isQuick, skipsFrom }: RecordBody): number {
   if (skipsFrom !== undefined) return skippingRebaseCode;
+  if (kind === "load") return loadCode;
   return isQuick ? quickVerifyCode : kinds.indexOf(kind);
 }
 
@@ -217,7 +225,7 @@ export function decodeRecord(bytes: Bytes, hash: Hash): Result<FragmentRecord> {
   if (view.getBigUint64(end) !== hash.h64(bytes.subarray(0, end)))
     return fail("UNDECODABLE", "the record's checksum does not match");
   const code = view.getUint8(4) & ~(anchorFlag | taggedFlag | replicaSetFlag | timedFlag);
-  const kind = code === quickVerifyCode ? "verify" : code === skippingRebaseCode ? "rebase" : kinds[code];
+  const kind = kinds[code] ?? laterKinds[code];
   if (kind === undefined)
     return fail("UNDECODABLE", "the record has an unknown type; it may have been written by a newer version");
   try {

@@ -60,6 +60,8 @@ export interface Replica {
   /** The build progress of each index. */
   indexes: readonly Coverage[];
   idleRuns?: readonly IdleRun[] | undefined;
+  /** The store holds the files of a bulk load. They become the fragment's rows only if the next record is `load`. */
+  isLoading: boolean;
 }
 
 /** A completed split. The child's log starts at this LSN and hash. */
@@ -126,11 +128,12 @@ export function emptyReplica(fragment: FragmentId, prefix: number, range: Positi
     joined: undefined,
     indexes: [],
     idleRuns: undefined,
+    isLoading: false,
   };
 }
 
 export function isCompleteReplica(replica: Replica): boolean {
-  return isConsistent(replica) && !isSparse(replica);
+  return isConsistent(replica) && !isSparse(replica) && !replica.isLoading;
 }
 
 export function isSparse({ missing }: Replica): boolean {
@@ -154,7 +157,8 @@ export function baselinesOf(replica: Replica): readonly Baseline[] {
   const [range] = uncopied === undefined ? [replica.range] : withoutRange([replica.range], uncopied);
   const { lsn, hash } = replica.place ?? replica;
   const newestHash = lsn >= replica.wholeLsn ? hash : replica.wholeHash;
-  if (range === undefined || lsn === 0 || newestHash === undefined || isSparse(replica)) return earlier;
+  if (range === undefined || lsn === 0 || newestHash === undefined || isSparse(replica) || replica.isLoading)
+    return earlier;
   const indexes = replica.indexes.filter(({ cursor }) => cursor === undefined).map(({ index }) => index);
   return [{ range, lsn, hash: copyBytes(hash), newestHash: copyBytes(newestHash), indexes }, ...earlier];
 }
@@ -206,7 +210,7 @@ export function applyRecord(
   replica.stampMs = record.stampMs;
   replica.rows += record.rowsDelta;
   replica.bytes += record.bytesDelta;
-  if (record.changes.length > 0) replica.changedLsn = record.lsn;
+  if (record.changes.length > 0 || record.kind === "load") replica.changedLsn = record.lsn;
   if (record.kind === "seal") replica.sealed = true;
   writes.push(metadataWrite(replica));
   return writes;
@@ -253,6 +257,7 @@ export function metadataWrite(replica: Replica): StoreWrite {
     Object.assign(stored, encodeHistory(replica.cut, replica.joined));
   if (replica.indexes.length > 0) Object.assign(stored, encodeCoverage(replica.indexes));
   if (replica.idleRuns !== undefined) stored.idleRuns = replica.idleRuns;
+  if (replica.isLoading) stored.isLoading = true;
   return { key: metadataKey(replica.fragment), value: packTransient(stored) };
 }
 
@@ -304,6 +309,7 @@ export function decodeReplicaMetadata(fragment: FragmentId, value: Bytes): Repli
     joined: joinFrom(stored.joined),
     indexes: readCoverage(stored.indexes),
     idleRuns: readIdleRuns(stored.idleRuns),
+    isLoading: stored.isLoading === true,
   };
 }
 

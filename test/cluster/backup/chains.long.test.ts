@@ -12,7 +12,7 @@ import { backUp, restore, rowsOf } from "./support.js";
 const isFull = async (folder: string) => (await readBackup(folder)).manifest.tables[0]?.full;
 
 describe("an ordinary backup", () => {
-  it("continues an idle table whose log a busy one has had trimmed", () =>
+  it("continues an idle table whose log a busy one has had trimmed, and copies the busy one again", () =>
     simulate(
       async (site) => {
         const { db, root } = site;
@@ -25,7 +25,8 @@ describe("an ordinary backup", () => {
             .put("k", { text: "x".repeat(2000) })
             .then(() => sleep(300));
         await site.put("t", "b");
-        await assert.rejects(backUp(db, root, ["busy"], busy), /log no longer holds.* busy/);
+        const again = await backUp(db, root, ["busy"], busy);
+        assert.deepEqual([await isFull(again), await site.keysAt("busy", undefined, again)], [true, "k"]);
         const next = await backUp(db, root, ["t"], idle);
         assert.deepEqual([await isFull(next), await site.keysAt("t", undefined, next)], [false, "ab"]);
       },

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { contentsOf, partsOf } from "../../../cluster/backup/contents.js";
+import { contentsOf, historyOf } from "../../../cluster/backup/contents.js";
 import { decodePending } from "../../../cluster/backup/continuous/pending.js";
 import { readBackup, readChain } from "../../../cluster/backup/manifest.js";
 import { takeBackup } from "../../../cluster/backup/take.js";
@@ -34,7 +34,7 @@ function writePairs(db: Client): { readonly acknowledged: number[]; stop(): Prom
 
 async function keysIn(folder: string, table: string): Promise<ReadonlySet<unknown>> {
   const keys = new Set();
-  for await (const rows of contentsOf(partsOf(await readChain(folder), table)))
+  for await (const rows of contentsOf(historyOf(await readChain(folder), table)))
     for (const { key } of rows) keys.add(key);
   return keys;
 }

@@ -6,9 +6,11 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import type { Catalog } from "../../../cluster/backup/continuous/catalog.js";
 import { Encryption } from "../../../cluster/backup/storage/encryption.js";
 import { type Client, connect, type TenantLogin, type UserLogin } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
+import { seededRandom } from "../../../src/base/kernel/random.js";
 import { encodeRollup, rollUp } from "../../../src/prediction/load/rollup.js";
 import { programs } from "../../e2e/kubernetes/container.js";
 import { commandsIn } from "../../project/docs/commands.js";
@@ -24,6 +26,8 @@ const small = "--nodes 1 --control 1 --log-groups 2 --port 0 --page off --sample
 /** The long slot at that sample interval. */
 const slotMs = 30_000;
 const waitMs = 120_000;
+/** Makes the fragments of the table `orders` large enough to be backed up and restored as files. */
+const smallFiles = { FORESHARD_STORE_INSTANCE_BYTES: String(64 * 1024) };
 
 /** Shell commands, with the two programs in place of `npx`. */
 class Shell {
@@ -62,7 +66,7 @@ describe("the backup and recovery procedures", function () {
   let logins: { readonly user: UserLogin; readonly kept: TenantLogin; readonly revoked: TenantLogin };
 
   function shell(text: string, cwd = old, more: NodeJS.ProcessEnv = {}): Shell {
-    const started = new Shell(text, cwd, { ...server.environment, FORESHARD_BACKUP_KEY: key, ...more });
+    const started = new Shell(text, cwd, { ...server.environment, ...smallFiles, FORESHARD_BACKUP_KEY: key, ...more });
     bench.last(() => started.stop());
     return started;
   }
@@ -170,6 +174,18 @@ describe("the backup and recovery procedures", function () {
 
   it("restores the whole cluster as of the time that it reports", async () => {
     const { admin } = db;
+    await admin.createTable({ name: "orders", key: "number", fragments: 2, replicas: 1 });
+    const random = seededRandom(1);
+    const orders = Array.from({ length: 1000 }, (_, id) => JSON.stringify({ id, text: random.hex(200) }));
+    await writeFile(join(old, "orders.ndjson"), orders.join("\n"));
+    await run("npx foreshard import orders orders.ndjson --key id");
+    const hasCheckpoints = async (): Promise<boolean> => {
+      const { spans } = (await stored()) as Catalog;
+      return spans.findLast(({ table }) => table === "orders")?.bases.at(-1)?.checkpoints?.length === 2;
+    };
+    assert.ok(await until(hasCheckpoints, waitMs, 200));
+    await db.table("orders").delete(0);
+    await db.table("orders").put(1, { text: "changed" });
     const [first, second] = await db.cluster.fragments("users");
     const counts = new Map([
       [`${first?.id}/app`, 3000],
@@ -209,6 +225,7 @@ describe("the backup and recovery procedures", function () {
     const lastMs = await moment();
     const expected = {
       rows: await rowsOf(db, "users"),
+      orders: await rowsOf(db, "orders"),
       calendar: await db.cluster.calendar(),
       profiles: await db.cluster.profiles(),
     };
@@ -229,7 +246,8 @@ describe("the backup and recovery procedures", function () {
     );
     assert.ok(Date.parse(/as of (\S+)\n$/.exec(output)?.[1] ?? "") > lastMs, output);
     const [calendar, profiles] = [await restored.cluster.calendar(), await restored.cluster.profiles()];
-    assert.deepEqual({ rows: await rowsOf(await clientOf(fresh, logins.user), "users"), calendar, profiles }, expected);
+    const rows = await rowsOf(await clientOf(fresh, logins.user), "users");
+    assert.deepEqual({ rows, orders: await rowsOf(restored, "orders"), calendar, profiles }, expected);
     assert.notEqual(await (await clientOf(fresh, logins.kept)).table("users").get(["acme", "row"]), null);
     await assert.rejects(clientOf(fresh, logins.revoked), { code: "FORBIDDEN" });
     const [{ policy } = assert.fail()] = await restored.cluster.plan();

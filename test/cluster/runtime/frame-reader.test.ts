@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { FrameReader } from "../../../cluster/runtime/frame-reader.js";
+import { ReusedRest } from "../../../cluster/runtime/frame-rest.js";
 import { type Random, seededRandom } from "../../../src/base/kernel/random.js";
 
 interface Message {
@@ -10,17 +11,22 @@ interface Message {
   readonly data: string;
 }
 
-function readAll(chunks: readonly Buffer[]): readonly (Message | string)[] {
+/** With `rest`, every chunk arrives in the same buffer. */
+function readAll(chunks: readonly Buffer[], rest?: ReusedRest): readonly (Message | string)[] {
   const seen: (Message | string)[] = [];
-  const reader = new FrameReader({
-    line: (bytes) => void seen.push(bytes.toString()),
-    message({ bytes, sid, headerBytes, ...at }) {
-      const subject = bytes.toString("utf8", at.subjectStart, at.subjectEnd);
-      const reply = bytes.toString("utf8", at.replyStart, at.replyEnd);
-      seen.push({ subject, sid, reply, headerBytes, data: bytes.toString("utf8", at.start, at.end) });
+  const reader = new FrameReader(
+    {
+      line: (bytes) => void seen.push(bytes.toString()),
+      message({ bytes, sid, headerBytes, ...at }) {
+        const subject = bytes.toString("utf8", at.subjectStart, at.subjectEnd);
+        const reply = bytes.toString("utf8", at.replyStart, at.replyEnd);
+        seen.push({ subject, sid, reply, headerBytes, data: bytes.toString("utf8", at.start, at.end) });
+      },
     },
-  });
-  for (const chunk of chunks) reader.read(chunk);
+    rest,
+  );
+  const reused = Buffer.alloc(Math.max(...chunks.map(({ length }) => length)));
+  for (const chunk of chunks) reader.read(rest === undefined ? chunk : reused.fill(0).subarray(0, chunk.copy(reused)));
   return seen;
 }
 
@@ -42,7 +48,7 @@ function drawEvent(random: Random): { readonly event: Message | string; readonly
 }
 
 describe("the NATS frame reader", () => {
-  it("returns the same messages and lines wherever the chunks end", () => {
+  it("returns the same messages and lines wherever the chunks end, and if their buffer is reused", () => {
     for (let seed = 1; seed <= 300; seed++) {
       const random = seededRandom(seed);
       const drawn = Array.from({ length: 20 }, () => drawEvent(random));
@@ -51,11 +57,12 @@ describe("the NATS frame reader", () => {
       const chunks: Buffer[] = [];
       for (let at = 0; at < bytes.length; at += chunks.at(-1)?.length ?? 0)
         chunks.push(bytes.subarray(at, at + Math.floor(random.next() * maxChunk)));
-      assert.deepEqual(
-        readAll(chunks),
-        drawn.map(({ event }) => event),
-        `seed ${seed}`,
-      );
+      for (const rest of [undefined, new ReusedRest()])
+        assert.deepEqual(
+          readAll(chunks, rest),
+          drawn.map(({ event }) => event),
+          `seed ${seed}`,
+        );
     }
   });
 

@@ -33,6 +33,7 @@ import { calmProfile, type FaultKind, faultsRandom, narrowed, type Profile, prof
 import { commonReport, type RunOptions, type RunReport, settle, shapeOf } from "../run.js";
 import { Trace } from "../trace.js";
 import { World } from "../world.js";
+import { BulkLoads, loadedTables } from "./bulk-loads.js";
 import { Sessions } from "./sessions.js";
 import { cacheConditions, scheduleStall } from "./slow-disks.js";
 import { raiseDuring } from "./upgrade.js";
@@ -89,11 +90,13 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
   const faults = new Faults(world, profile, faultsRandom(random), [], [], ledgers);
   const time = new VirtualTime(world.clock, random.fork("process"));
   const problems: string[] = [];
+  const verdicts: CheckResult[] = [];
   let workload: CombinedWorkload | undefined;
   const main = async (): Promise<void> => {
     world.open();
     await sleep(2500);
-    const env = environment(world, new Sessions(world, time, hash), profile, folder);
+    const sessions = new Sessions(world, time, hash);
+    const env = environment(world, sessions, profile, folder);
     workload = await CombinedWorkload.open(env, seed, features);
     faults.onStrike = () => workload?.recordFault({ startMs: Date.now(), endMs: Date.now() });
     workload.start();
@@ -103,16 +106,21 @@ async function simulate(options: RunOptions, folder: string): Promise<RunReport>
         workload?.recordFault({ startMs: Date.now(), endMs: Date.now() + ms }),
       );
     const raised = shape.holdVersion && raiseDuring(seconds * 1000, env.request, ledgers, random.fork("raise"));
+    const loads = shape.movesFiles
+      ? new BulkLoads(world, sessions.library().client, hash, random.fork("loads"))
+      : undefined;
+    const loading = loads?.run(world.clock.nowMs + seconds * 1000);
     await sleep(seconds * 1000);
     faults.stop();
     while (world.seats.some(({ host }) => host === undefined)) await sleep(200);
     await raised;
+    await loading;
     await workload.finish(recoveryMs);
+    if (loads !== undefined) verdicts.push(await loads.check());
   };
   await time
     .run(main, seconds * 1000 + finishTimeoutMs, () => world.thrown.length > 0)
     .catch((error: unknown) => problems.push(String(error)));
-  const verdicts: CheckResult[] = [];
   const isComplete = problems.length + world.thrown.length === 0;
   // The history of an interrupted run lacks the requests that were in progress.
   const report = isComplete ? workload?.report() : undefined;
@@ -209,6 +217,7 @@ function environment(world: World, sessions: Sessions, profile: Profile, folder:
     operatorMs: 2000,
     batchBytes: limits.batchBytes,
     losesLog: logDamage.some((kind) => profile.everyS.has(kind)),
+    loadedTables,
     request: sessions.plain(),
     addUser: async (user) => sessions.addUser(user),
     connect: async (kind, user) =>

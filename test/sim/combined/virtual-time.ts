@@ -125,7 +125,18 @@ async function drain(): Promise<void> {
 
 type Operation = (...args: unknown[]) => Promise<unknown>;
 
-const functions = ["mkdir", "readdir", "readFile", "rename", "rm", "stat", "writeFile"];
+const functions = [
+  "appendFile",
+  "mkdir",
+  "mkdtemp",
+  "readdir",
+  "readFile",
+  "rename",
+  "rm",
+  "stat",
+  "symlink",
+  "writeFile",
+];
 const methods = ["appendFile", "close", "datasync", "read", "sync", "writeFile"];
 
 /** Replacements for the functions of `node:fs/promises`, which run one at a time instead of completing in any order. */

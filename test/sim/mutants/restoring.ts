@@ -1,4 +1,4 @@
-// Bugs in the journal from which a continuous backup derives commit times.
+// Bugs in bulk loads, and in the journal from which a continuous backup derives commit times.
 
 import { pack } from "../../../src/base/kernel/msgpack.js";
 import { decodeJournalPage, type JournalEntry } from "../../../src/data/fragment/journal.js";
@@ -16,6 +16,17 @@ export const restoring: readonly Mutant[] = [
     what: "a continuous backup misses deletions",
     features: ["pitr"],
     tamper: onJournal((entry) => ({ ...entry, events: entry.events.filter((event) => event.at(3) !== null) })),
+  },
+  {
+    name: "loadWithoutFiles",
+    what: "a replica reports the files of a bulk load as durable, although it has not attached them",
+    features: ["index"],
+    files: true,
+    tamper: onEffects("shard/", (effect) => {
+      if (effect.kind !== "commit" || effect.files?.name.includes("-") !== true) return effect;
+      const { files: _, ...rest } = effect;
+      return rest;
+    }),
   },
 ];
 

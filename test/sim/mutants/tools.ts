@@ -18,6 +18,8 @@ export interface Mutant {
   readonly needs?: readonly FaultKind[];
   /** If set, the combined workload must catch it, with these features. */
   readonly features?: readonly Feature[];
+  /** Needs stores that take files. */
+  readonly files?: true;
   /** Virtual seconds of fault injection per run, if the default is not enough. */
   readonly seconds?: number;
   /** A seed that is known to expose a rare bug. Without `needs`, it is tried first. */

@@ -46,6 +46,17 @@ export class FloodedNode {
   constructor(private readonly shape: Flood) {
     const { cluster } = this;
     const { clock, network } = cluster.world;
+    // Samples are stored from the start, so that the flood does not depend on how they are resent.
+    let firstInterval = Number.POSITIVE_INFINITY;
+    for (const { name } of cluster.world.seatsOf("node"))
+      network.subscribe(subjects.load(name), "stream", ({ body, from }) => {
+        network.reply("stream", from, { seq: 1 });
+        const sample = decodeSample(pack(body));
+        assert.ok(sample.ok);
+        const second = sample.value.interval - firstInterval;
+        const count = sample.value.cells.flatMap(({ ops }) => ops).reduce((sum, op) => sum + op.count, 0);
+        if (second >= 0) this.sampled[second] = (this.sampled[second] ?? 0) + count;
+      });
     const admin = (op: string, body: Fields): Fields => cluster.ok("_cluster", op, body);
     admin("setPolicy", { policy: { mode: "static" } });
     admin("createTable", { name: "t", partitioning: "range", splitAt: ["m"], tenantKey: "prefix:/" });
@@ -58,16 +69,7 @@ export class FloodedNode {
         this.demands.set(fragment, demand?.qps ?? 0);
       ask(from, subject, body, ...rest);
     };
-    const firstInterval = Math.round((epochMs + clock.nowMs) / 1000);
-    for (const { name } of cluster.world.seatsOf("node"))
-      network.subscribe(subjects.load(name), "stream", ({ body, from }) => {
-        network.reply("stream", from, { seq: 1 });
-        const sample = decodeSample(pack(body));
-        assert.ok(sample.ok);
-        const second = sample.value.interval - firstInterval;
-        const count = sample.value.cells.flatMap(({ ops }) => ops).reduce((sum, op) => sum + op.count, 0);
-        if (second >= 0) this.sampled[second] = (this.sampled[second] ?? 0) + count;
-      });
+    firstInterval = Math.round((epochMs + clock.nowMs) / 1000);
   }
 
   /** The flooding tenant offers `rate` requests per second, beside the quiet ones. */

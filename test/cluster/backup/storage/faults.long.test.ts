@@ -1,6 +1,6 @@
 // Several processes write one continuous and one ordinary backup to a faulty bucket, and are stopped, frozen and killed.
 // Whatever a backup has reported must be restorable, also after the last delayed request has arrived.
-// BACKUP_SEEDS=FIRST-LAST chooses the seeds.
+// BACKUP_SEEDS=FIRST-LAST chooses the seeds. With an even one, the tables are copied as checkpoints.
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -15,6 +15,7 @@ import { takeBackup } from "../../../../cluster/backup/take.js";
 import { loadHash } from "../../../../cluster/platform/hash.js";
 import { type Random, seededRandom } from "../../../../src/base/kernel/random.js";
 import { type Site, simulate } from "../simulated.js";
+import { SimulatedFiles } from "../simulated-files.js";
 import { FaultyBucket } from "./faulty-bucket.js";
 import { MemoryBucket } from "./memory-bucket.js";
 
@@ -187,13 +188,15 @@ describe("backups in a faulty bucket", () => {
       const bucket = Object.assign(new MemoryBucket(), { pageKeys: 10 });
       if (seed % 5 === 0) bucket.quirk = "unquotedTags";
       const faults = new FaultyBucket(bucket, random.fork("storage"));
+      const movesFiles = seed % 2 === 0;
       const test = async (site: Site): Promise<void> => {
-        const run = new Run(site, faults, random.fork("workload"));
-        await run.run();
+        const [run, files] = [new Run(site, faults, random.fork("workload")), new SimulatedFiles(site)];
+        await (movesFiles ? files.during(() => run.run()) : run.run());
         assert.ok(run.restores >= 3 && faults.counts.size > 0);
-        for (const [name, count] of [...faults.counts, ["restores", run.restores] as const])
+        assert.equal(files.counts.read > 0, movesFiles);
+        for (const [name, count] of [...faults.counts, ...Object.entries({ restores: run.restores, ...files.counts })])
           totals.set(name, (totals.get(name) ?? 0) + count);
       };
-      return bucket.during(() => simulate(test, {}, seed), seed % 3 === 0 ? key : undefined);
+      return bucket.during(() => simulate(test, { movesFiles }, seed), seed % 3 === 0 ? key : undefined);
     });
 });

@@ -81,7 +81,7 @@ describe("the transfer of a replica's files through NATS", function () {
   it("fails if the rows have no files of their own", async () => {
     const { offer, fetch } = await twoNodes();
     offer(rowRange(prefix, rangeOf(0, 10)));
-    assert.deepEqual(await fetch(1000), { failure: "the source does not have the files" });
+    assert.deepEqual(await fetch(1000), { failure: "the node does not have the files" });
   });
 
   it("fails, and deletes what it has, if the source is lost halfway", async () => {

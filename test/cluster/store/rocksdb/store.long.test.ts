@@ -153,9 +153,7 @@ describe("a store on RocksDB", function () {
     await first.close(true);
     const store = await open(dir, sizing);
     await durably(store, { clears: [rowRange(prefix, rangeOf(80, 150))] });
-    // A third of the files may remain garbage, as it does if an automatic compaction overtakes the store's own.
-    const liveBytes = 1.01 * (usedBytes / 2);
-    await eventually(() => store.figures().usedBytes < 1.5 * liveBytes);
+    await eventually(() => store.figures().usedBytes < 0.6 * usedBytes);
     const random = seededRandom(1);
     const replace = (at: number) => durably(store, { writes: rowsOf(at, at + 10, hexBytes) });
     for (let round = 0; round < 100; round++) await replace(150 + random.below(140));

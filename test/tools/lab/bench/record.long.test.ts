@@ -35,7 +35,7 @@ describe("npm run bench -- record", function () {
       "--daily",
       "daily",
       "--resize",
-      "5",
+      "3",
       "--ramps",
       "--no-rivals",
     ];
