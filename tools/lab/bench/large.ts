@@ -27,7 +27,7 @@ interface Selection {
   readonly json?: true;
 }
 
-const partNames = ["load", "gets", "flood", "sum", "index", "backup", "restart", "scale", "join", "memory"];
+const partNames = ["load", "gets", "flood", "sum", "index", "backup", "restore", "restart", "scale", "join", "memory"];
 
 const limits = { nodeMemory: 768, nodeReads: 3000, nodeBandwidth: 125 };
 const rivals = [
@@ -70,6 +70,7 @@ const commonParts: Parts<Subject> = {
   sum: (trial) => trial.sum(),
   index: (trial) => trial.finishes(trial.subject.buildIndex),
   backup: (trial) => trial.backup(),
+  restore: (trial) => trial.restore(),
 };
 const foreshardParts: Parts<Foreshard> = {
   ...commonParts,

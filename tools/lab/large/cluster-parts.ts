@@ -7,12 +7,13 @@ import { prepareSystem } from "../comparison/systems.js";
 import { type Cleanup, withCleanup } from "../live/cleanup.js";
 import { mebibytes, percent, printProgress } from "../live/figures.js";
 import { type Finding, requirement, target } from "../live/findings.js";
-import { anonymousBytesOf, cpuMsBetween } from "../live/processes.js";
+import { anonymousBytesOf } from "../live/processes.js";
 import { orderKeyOf } from "../load/orders.js";
 import { sum } from "../load/statistics.js";
 import { previousCommit } from "../upgrade/release.js";
+import { jsonBytesOf } from "./bulk-cost.js";
 import { type Foreshard, openForeshard } from "./foreshard.js";
-import { jsonBytesOf, loadRows } from "./loading.js";
+import { loadRows } from "./loading.js";
 import { type LargeOptions, tables } from "./subject.js";
 import type { LargeTrial } from "./trial.js";
 
@@ -46,12 +47,9 @@ export function checkScaleOut(trial: LargeTrial<Foreshard>): Promise<Finding[]> 
   });
 }
 
-/**
- * The time includes the start of the node. The cost includes all that the cluster does meanwhile, so the part that the
- * light client causes without any copy is printed beside it.
- */
+/** The time and the cost include the start of the node. */
 export async function checkJoin(trial: LargeTrial<Foreshard>): Promise<Finding[]> {
-  const { servers, setNodeRange, client, cluster, rowBytes } = trial.subject;
+  const { servers, setNodeRange, client, rowBytes } = trial.subject;
   const replicasPerNode = async (...names: string[]): Promise<number[]> => {
     const fragments = (await Promise.all(names.map((name) => client.cluster.fragments(name)))).flat();
     const holders = fragments.flatMap(({ replicas }) => replicas.map(({ node }) => node));
@@ -67,36 +65,18 @@ export async function checkJoin(trial: LargeTrial<Foreshard>): Promise<Finding[]
     return isEven && (await client.cluster.moves()).length === 0;
   };
   const earlier = rowBytes();
-  const costs: { readonly cpuMs: number; readonly ms: number }[] = [];
-  async function measure(work: () => Promise<unknown>): Promise<Finding[]> {
-    const [processes, startMs] = [await cluster.family(), performance.now()];
-    await work();
-    costs.push({ cpuMs: cpuMsBetween(processes, await cluster.family()), ms: performance.now() - startMs });
-    return [];
-  }
-  await trial.besideLightClient(() => measure(() => sleep(1000 * trial.options.seconds)));
-  const findings = await trial.finishes(() =>
-    measure(async () => {
-      await setNodeRange(servers + 1, servers + 1);
-      if (!(await until(() => hasJoined().catch(() => false), 1000 * trial.options.timeout, pollMs)))
-        throw new Error("the new node did not receive its share");
-    }),
-  );
-  const unknown = { cpuMs: Number.NaN, ms: Number.NaN };
-  const [before = unknown, { cpuMs, ms } = unknown] = costs;
-  const added = sum([...rowBytes()].map(([node, bytes]) => (earlier.has(node) ? 0 : bytes)));
-  const jsonBytes = (jsonBytesOf(trial.options.rows) * added * servers) / sum([...earlier.values()]);
-  const [cpuPerGb, megabytesPerS] = [cpuMs / (jsonBytes / 1e6), jsonBytes / ms / 1000];
-  const anyway = (1000 * before.cpuMs) / before.ms / megabytesPerS;
-  const cost = `${cpuPerGb.toFixed(1)}, of which ${anyway.toFixed(1)} also without it, for ${(jsonBytes / 1e9).toFixed(2)} GB`;
+  const join = async (): Promise<void> => {
+    await setNodeRange(servers + 1, servers + 1);
+    if (!(await until(() => hasJoined().catch(() => false), 1000 * trial.options.timeout, pollMs)))
+      throw new Error("the new node did not receive its share");
+  };
+  const findings = await trial.bulk(join, "a first copy", 12, () => {
+    const added = sum([...rowBytes()].map(([node, bytes]) => (earlier.has(node) ? 0 : bytes)));
+    return (jsonBytesOf(trial.options.rows) * added * servers) / sum([...earlier.values()]);
+  });
   const large = await replicasPerNode(tables.large);
   const hasShare = (large[servers] ?? 0) >= (minJoinedShare * sum(large)) / (servers + 1);
-  return [
-    ...findings,
-    target("the node gets its share of the large table", `${large.join(", ")} replicas`, hasShare),
-    target("a first copy costs at most 12 CPU-seconds per GB of JSON", cost, cpuPerGb <= 12),
-    target("first copies reach 100 MB/s", `${megabytesPerS.toFixed(1)} MB/s`, megabytesPerS >= 100),
-  ];
+  return [...findings, target("the node gets its share of the large table", `${large.join(", ")} replicas`, hasShare)];
 }
 
 export async function checkRestart(parent: Cleanup, subject: Foreshard, options: LargeOptions): Promise<Finding[]> {

@@ -5,14 +5,15 @@ import type { Client } from "../../../cluster/client/index.js";
 import { allocatedBytes } from "../live/disk-usage.js";
 import { Heartbeats } from "../live/heartbeats.js";
 import { nodeLimitsOf } from "../live/node-limits.js";
-import { mainThreadFaultsOf } from "../live/processes.js";
+import { cpuMsBetween, endedChildrenCpuMs, mainThreadFaultsOf } from "../live/processes.js";
 import { TrialCluster } from "../live/trial-cluster.js";
 import { probedKeys, probes } from "../load/workloads.js";
-import { indexed, type Open, type Subject, tables } from "./subject.js";
+import { indexed, type Open, restoredTable, type Subject, tables } from "./subject.js";
 
 export interface Foreshard extends Subject {
   readonly cluster: TrialCluster;
   readonly client: Client;
+  cpuMsOf(work: () => Promise<unknown>): Promise<number>;
   nodePids(): Promise<readonly number[]>;
   /** The size of each node's rows, by its name. */
   rowBytes(): ReadonlyMap<string, number>;
@@ -21,8 +22,6 @@ export interface Foreshard extends Subject {
 
 const servers = 3;
 const deadlineMs = 60_000;
-/** In MiB/s. `pg_dump` has no limit either. */
-const unlimitedRate = "10000";
 
 export const openForeshard: Open<Foreshard> = async (cleanup, options, restore) => {
   const more = options.start.match(/\S+/g) ?? [];
@@ -54,6 +53,11 @@ export const openForeshard: Open<Foreshard> = async (cleanup, options, restore) 
     flood: { workload: probes, keys: probedKeys },
     addressOf: async (table) => ({ kind: "library", login: cluster.login, table }),
     lineOf: (id, doc) => JSON.stringify({ id, ...doc }),
+    async empty() {
+      await admin.dropTable(tables.large, { force: true });
+      await admin.createTable({ name: tables.large, deadlineMs });
+      await index(indexed.first);
+    },
     bulkLoad: (file) => cluster.command("import", tables.large, file, "--key", "id", "--drop-key"),
     storedBytes: async () => (await allocatedBytes(join(dataDir, "nodes"))) / servers,
     async sumOfTotals() {
@@ -61,7 +65,18 @@ export const openForeshard: Open<Foreshard> = async (cleanup, options, restore) 
       return Number((await client.table(tables.large).aggregate({ aggregates })).groups[0]?.sum);
     },
     buildIndex: () => index(indexed.later),
-    backUp: (folder) => cluster.command("backup", "--out", folder, "--tables", tables.large, "--rate", unlimitedRate),
+    backUp: (folder) => cluster.command("backup", "--out", folder, "--tables", tables.large),
+    restore: (folder) => cluster.command("restore", "--from", folder, "--as", `${tables.large}=${restoredTable}`),
+    async dropRestored() {
+      const rows = await client.table(restoredTable).count();
+      await admin.dropTable(restoredTable, { force: true });
+      return rows;
+    },
+    async cpuMsOf(work) {
+      const [processes, commandsMs] = [await cluster.family(), endedChildrenCpuMs()];
+      await work();
+      return cpuMsBetween(processes, await cluster.family()) + endedChildrenCpuMs() - commandsMs;
+    },
     stop: () => cluster.stop(),
     rowBytes: () => new Map([...heartbeats.disks].map(([node, { space }]) => [node, space?.rowBytes ?? 0])),
     loopFaults: async () => new Map((await nodePids()).map((pid) => [pid, mainThreadFaultsOf(pid)])),

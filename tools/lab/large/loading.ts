@@ -1,6 +1,6 @@
 // Loads the large table under the limits, and keeps the data folder with the measurements of the load.
-// Rows are inserted one by one into the empty and into the nearly complete table. Those in between come from a file,
-// through the system's own bulk loader. All keys are in random order.
+// Rows are inserted one by one into the empty table, which is then emptied again. The system's own bulk loader fills it
+// from a file, and the last rows are inserted one by one. All keys are in random order.
 
 import { existsSync } from "node:fs";
 import { appendFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
@@ -12,15 +12,17 @@ import { nodeLimitsOf } from "../live/node-limits.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
 import { orderKeyOf, orderOf } from "../load/orders.js";
 import { Clients } from "../load/processes.js";
-import { errorsText, type Summary, sum, summarize, summaryText } from "../load/statistics.js";
+import { errorsText, type Summary, summarize, summaryText } from "../load/statistics.js";
+import { type Cost, costOf, cpuFindings, jsonBytesOf } from "./bulk-cost.js";
+import { LightClient } from "./light-client.js";
 import { type LargeOptions, type Open, type Subject, tables, transfer } from "./subject.js";
 
 interface LoadRates extends Pick<Summary, "failed" | "errors"> {
   readonly inserts: number;
   /** In rows per second. */
   readonly firstRate: number;
-  readonly bulkRate: number | undefined;
   readonly lastRate: number;
+  readonly bulk: { readonly cost: Cost; readonly lightCores: number; readonly light: Finding };
   /** The device reads of one server for each of the last inserts. */
   readonly readsPerInsert: number;
 }
@@ -33,8 +35,8 @@ export interface Loaded extends LoadRates {
 }
 
 const deadlineMs = 60_000;
-const sampledRows = 2000;
-const bulk = { rowsPerWrite: 1000, targetRate: 30_000 };
+const rowsPerWrite = 1000;
+const targetBulkRate = 25_000;
 
 export async function loadRows(cleanup: Cleanup, subject: Subject, options: LargeOptions): Promise<LoadRates> {
   const { rows, callers } = options;
@@ -47,28 +49,29 @@ export async function loadRows(cleanup: Cleanup, subject: Subject, options: Larg
     return seconds;
   };
   const first = await insertUpTo(inserts);
-  const bulkRate = await withCleanup(cleanup, (own) => bulkLoad(own, subject, inserts, rows - inserts));
+  await subject.empty();
+  const bulk = await withCleanup(cleanup, (own) => bulkLoad(own, subject, rows - inserts, options.seconds));
   const readsBefore = subject.limiter.usage().reads;
   const last = await insertUpTo(rows);
   const readsPerInsert = (subject.limiter.usage().reads - readsBefore) / inserts / subject.servers;
   const { failed, errors } = summarize([...first, ...last]);
-  const rates = { firstRate: summarize(first).goodput, bulkRate, lastRate: summarize(last).goodput };
+  const rates = { firstRate: summarize(first).goodput, bulk, lastRate: summarize(last).goodput };
   return { failed, errors, inserts, readsPerInsert, ...rates };
 }
 
-async function bulkLoad(cleanup: Cleanup, subject: Subject, from: number, to: number): Promise<number | undefined> {
-  if (from === to) return undefined;
+async function bulkLoad(cleanup: Cleanup, subject: Subject, to: number, seconds: number): Promise<LoadRates["bulk"]> {
   const file = join(await temporaryFolder(cleanup), "orders.jsonl");
-  for (let row = from; row < to; ) {
+  for (let row = 0; row < to; ) {
     let lines = "";
-    for (const end = Math.min(to, row + bulk.rowsPerWrite); row < end; row++)
+    for (const end = Math.min(to, row + rowsPerWrite); row < end; row++)
       lines += `${subject.lineOf(orderKeyOf(row), orderOf(row))}\n`;
     await appendFile(file, lines);
   }
-  printProgress(`  loading ${to - from} rows from a file`);
-  const startMs = performance.now();
-  await subject.bulkLoad(file);
-  return (1000 * (to - from)) / (performance.now() - startMs);
+  printProgress(`  loading ${to} rows from a file`);
+  const client = await LightClient.start(cleanup, subject);
+  const lightCores = await client.cores(seconds);
+  const { result, finding } = await client.beside(() => costOf(subject, () => subject.bulkLoad(file)));
+  return { cost: result, lightCores, light: finding };
 }
 
 /** Leaves the data in `folder`/data. If an earlier run has completed that folder, returns its measurements. */
@@ -92,14 +95,9 @@ export async function loadOnce(parent: Cleanup, open: Open, options: LargeOption
   });
 }
 
-export function jsonBytesOf(rows: number): number {
-  const sizes = Array.from({ length: sampledRows }, (_, row) => JSON.stringify(orderOf(row)).length);
-  return (rows * sum(sizes)) / sampledRows;
-}
-
 export function loadFindings(loaded: Loaded, { rows, nodeMemory }: LargeOptions): Finding[] {
-  const { failed, oomKills, storedBytes, inserts, readsPerInsert, firstRate: first, bulkRate, lastRate: last } = loaded;
-  const jsonBytes = jsonBytesOf(rows);
+  const { failed, oomKills, storedBytes, inserts, readsPerInsert, firstRate: first, bulk, lastRate: last } = loaded;
+  const [jsonBytes, bulkRate] = [jsonBytesOf(rows), (1000 * (rows - inserts)) / bulk.cost.ms];
   const exceedsMemory = (kind: typeof target, what: string, bytes: number, min: number): Finding => {
     const times = bytes / nodeMemory / 2 ** 20;
     const remedy = times < min ? `; use --rows ${Math.ceil((rows * min) / times)}` : "";
@@ -120,15 +118,9 @@ export function loadFindings(loaded: Loaded, { rows, nodeMemory }: LargeOptions)
       readsPerInsert.toFixed(2),
       readsPerInsert <= 0.2,
     ),
-    ...(bulkRate === undefined
-      ? []
-      : [
-          target(
-            `bulk load reaches ${bulk.targetRate} rows/s`,
-            `${bulkRate.toFixed(0)}/s`,
-            bulkRate >= bulk.targetRate,
-          ),
-        ]),
+    target(`bulk load reaches ${targetBulkRate} rows/s`, `${bulkRate.toFixed(0)}/s`, bulkRate >= targetBulkRate),
+    ...cpuFindings(bulk.cost, bulk.lightCores, jsonBytesOf(rows - inserts), "an import", 100),
+    bulk.light,
     target(
       "a replica takes at most 0.8 of the JSON size",
       `${(storedBytes / jsonBytes).toFixed(2)}, ${mebibytes(storedBytes)}`,

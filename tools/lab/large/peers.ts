@@ -11,6 +11,8 @@ import { startServers } from "../load/peers/server.js";
 import { gets } from "../load/workloads.js";
 import { indexed, type Open, tables } from "./subject.js";
 
+const restoredDatabase = "restored";
+
 /** PostgreSQL syncs its log before it replies. */
 export const openPostgres: Open = async (cleanup, options, restore) => {
   const limiter = new NodeLimiter(cleanup, 1, options);
@@ -34,6 +36,7 @@ export const openPostgres: Open = async (cleanup, options, restore) => {
     flood: { workload: gets, keys: 1 },
     addressOf: (table) => documentTable(server, table),
     lineOf: (key, doc) => `${key}\t${JSON.stringify(doc)}`,
+    empty: () => ask(`truncate ${tables.large}`),
     bulkLoad: (file) => ask(`\\copy ${tables.large} from '${file}'`),
     storedBytes: async () => Number(await ask(`select pg_total_relation_size('${tables.large}')`)),
     sumOfTotals: async () => Number(await ask(`select sum((doc->'total')::bigint) from ${tables.large}`)),
@@ -49,11 +52,21 @@ export const openPostgres: Open = async (cleanup, options, restore) => {
         folder,
         "postgres",
       ]),
+    async restore(folder) {
+      await ask(`create database ${restoredDatabase}`);
+      await runProgram(cleanup, postgresProgram("pg_restore"), [...connection, "-j2", "-d", restoredDatabase, folder]);
+    },
+    async dropRestored() {
+      const count = ["-Atc", `select count(*) from ${tables.large}`, restoredDatabase];
+      const rows = Number(await runProgram(cleanup, postgresProgram("psql"), [...connection, ...count]));
+      await ask(`drop database ${restoredDatabase}`);
+      return rows;
+    },
   };
 };
 
 export function mongoOrToolsMissing(): Promise<string | undefined> {
-  return mongoMissing(["mongod", "mongoimport", "mongodump"]);
+  return mongoMissing(["mongod", "mongoimport", "mongodump", "mongorestore"]);
 }
 
 /** MongoDB syncs its journal before it replies. */
@@ -89,6 +102,7 @@ export const openMongo: Open = async (cleanup, options, restore) => {
     flood: { workload: gets, keys: 1 },
     addressOf: async (table) => ({ kind: "mongodb", port, table }),
     lineOf: (_id, doc) => JSON.stringify({ _id, ...doc }),
+    empty: () => orders.drop().then(() => index(indexed.first)),
     bulkLoad: (file) =>
       runTool("mongoimport", "--file", file, "--numInsertionWorkers", "4", "--writeConcern", "{w: 1, j: true}"),
     async storedBytes() {
@@ -98,6 +112,16 @@ export const openMongo: Open = async (cleanup, options, restore) => {
     sumOfTotals: async () => (await orders.aggregate([{ $group: { _id: null, sum: { $sum: "$total" } } }]).next())?.sum,
     buildIndex: () => index(indexed.later),
     backUp: (folder) => runTool("mongodump", "--gzip", "--out", folder),
+    restore: (folder) =>
+      runProgram(cleanup, "mongorestore", [
+        ...["--uri", mongoUrl(port), "--gzip", "--writeConcern", "{w: 1, j: true}", "--dir", folder],
+        ...["--nsFrom", `${mongoDatabase}.*`, "--nsTo", `${restoredDatabase}.*`],
+      ]),
+    async dropRestored() {
+      const rows = await client.db(restoredDatabase).collection(tables.large).estimatedDocumentCount();
+      await client.db(restoredDatabase).dropDatabase();
+      return rows;
+    },
     stop: () => checkpoint().then(server.stop),
   };
 };

@@ -26,6 +26,8 @@ export interface LargeOptions extends NodeLimits {
 }
 
 export const tables = { large: "orders", cached: "sessions" } as const;
+/** The name under which Foreshard restores the large table. */
+export const restoredTable = "orders-restored";
 /** The field that is indexed while the table loads, and the one whose index is built later. */
 export const indexed = { first: "customerId", later: "createdAt" } as const;
 
@@ -44,12 +46,20 @@ export interface Subject {
   addressOf(table: string): Promise<PeerAddress>;
   /** A row as a line of a file for `bulkLoad`. */
   lineOf(key: string, doc: object): string;
+  /** Deletes all rows of the large table, and keeps its index. */
+  empty(): Promise<unknown>;
   bulkLoad(file: string): Promise<unknown>;
   /** Of one copy, with its indexes and without the log. */
   storedBytes(): Promise<number>;
   sumOfTotals(): Promise<number>;
   buildIndex(): Promise<unknown>;
   backUp(folder: string): Promise<unknown>;
+  /** Restores the large table with its indexes beside the original. */
+  restore(folder: string): Promise<unknown>;
+  /** Returns the number of rows that the restored table had. */
+  dropRestored(): Promise<number>;
+  /** Returns the CPU time of all servers and commands during `work`. */
+  cpuMsOf?(work: () => Promise<unknown>): Promise<number>;
   stop(): Promise<unknown>;
   /** The major page faults of each event-loop thread so far, by process id. */
   loopFaults?(): Promise<ReadonlyMap<number, number>>;

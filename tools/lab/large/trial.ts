@@ -1,20 +1,22 @@
 // Measures reads of the large table, and how a light client on cached rows fares during heavy work.
 
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { type Cleanup, withCleanup } from "../live/cleanup.js";
+import type { Cleanup } from "../live/cleanup.js";
+import { evictFromPageCache } from "../live/disk-usage.js";
 import { mebibytes, percent, printProgress } from "../live/figures.js";
 import { type Finding, requirement, target } from "../live/findings.js";
 import { observing } from "../live/loops.js";
 import { temporaryFolder } from "../live/trial-cluster.js";
-import { readBackText } from "../load/generator.js";
 import { orderTotalOf } from "../load/orders.js";
 import { Clients } from "../load/processes.js";
 import { errorsText, type Summary, sum, summarize, summaryText } from "../load/statistics.js";
-import { type Distribution, gets, mixed } from "../load/workloads.js";
+import { type Distribution, gets } from "../load/workloads.js";
+import { costOf, cpuFindings, jsonBytesOf, rateFinding } from "./bulk-cost.js";
+import { LightClient } from "./light-client.js";
 import { type LargeOptions, type Subject, tables } from "./subject.js";
 
 const deadlineMs = 5000;
-const light = { rows: 200, rate: 100 };
 const probeSample = { callers: 4, seconds: 5 };
 const progressMs = 10_000;
 /** With fewer device reads, the share of page faults says nothing. */
@@ -24,22 +26,22 @@ export class LargeTrial<System extends Subject = Subject> {
   /** Gets per second. */
   readonly rates = new Map<Distribution, number>();
   private idle: Summary | undefined;
+  private lightCores: number | undefined;
+  private backupFolder: string | undefined;
 
   private constructor(
     private readonly cleanup: Cleanup,
     readonly subject: System,
     readonly options: LargeOptions,
     private readonly heavyClient: Clients,
-    private readonly lightClient: Clients,
+    private readonly lightClient: LightClient,
   ) {}
 
   /** Fills the caches with uniform gets. */
   static async start<System extends Subject>(cleanup: Cleanup, subject: System, options: LargeOptions) {
-    const open = async (table: string, rows: number, isVerified: boolean): Promise<Clients> =>
-      Clients.start(cleanup, await subject.addressOf(table), { rows, documents: "orders", deadlineMs, isVerified });
-    const heavyClient = await open(tables.large, options.rows, false);
-    const trial = new LargeTrial(cleanup, subject, options, heavyClient, await open(tables.cached, light.rows, true));
-    await trial.lightClient.load();
+    const heavy = { rows: options.rows, documents: "orders", deadlineMs, isVerified: false } as const;
+    const heavyClient = await Clients.start(cleanup, await subject.addressOf(tables.large), heavy);
+    const trial = new LargeTrial(cleanup, subject, options, heavyClient, await LightClient.start(cleanup, subject));
     await trial.read("uniform");
     return trial;
   }
@@ -94,11 +96,37 @@ export class LargeTrial<System extends Subject = Subject> {
     return [...findings, target("it makes at most 10 device reads per 1,000 rows", reads.toFixed(1), reads <= 10)];
   }
 
-  backup(): Promise<Finding[]> {
-    return withCleanup(this.cleanup, async (cleanup) => {
-      const folder = join(await temporaryFolder(cleanup), "backup");
-      return this.finishes(() => this.subject.backUp(folder));
+  async backup(): Promise<Finding[]> {
+    const folder = join(await temporaryFolder(this.cleanup), "backup");
+    this.backupFolder = folder;
+    return this.bulk(() => this.subject.backUp(folder), "a backup", 12);
+  }
+
+  async restore(): Promise<Finding[]> {
+    if (this.backupFolder === undefined) await this.backup();
+    const { subject, options, backupFolder = "" } = this;
+    await evictFromPageCache(backupFolder);
+    const findings = await this.bulk(() => subject.restore(backupFolder), "a restore", 40);
+    const rows = await subject.dropRestored();
+    await rm(backupFolder, { recursive: true });
+    return [...findings, requirement("it has all rows", String(rows), rows === options.rows)];
+  }
+
+  /** `bytesOf` returns the size of the documents that `work` has handled. */
+  async bulk(
+    work: () => Promise<unknown>,
+    what: string,
+    maxCpuPerGb: number,
+    bytesOf = () => jsonBytesOf(this.options.rows),
+  ): Promise<Finding[]> {
+    const costs: Finding[] = [];
+    this.lightCores ??= await this.lightClient.cores(this.options.seconds);
+    const { lightCores } = this;
+    const findings = await this.finishes(async () => {
+      const cost = await costOf(this.subject, work);
+      costs.push(rateFinding(cost, bytesOf()), ...cpuFindings(cost, lightCores, bytesOf(), what, maxCpuPerGb));
     });
+    return [...findings, ...costs];
   }
 
   /** Runs a long operation beside the light client. One that exceeds the time limit continues in the background. */
@@ -118,19 +146,12 @@ export class LargeTrial<System extends Subject = Subject> {
 
   async besideLightClient(work: () => Promise<Finding[]>): Promise<Finding[]> {
     const { lightClient, options } = this;
-    const pace = { rate: light.rate };
-    this.idle ??= summarize((await lightClient.run(mixed, { ...pace, seconds: options.seconds + 1 })).slice(1));
-    const { result, findings } = await this.metered(() => lightClient.during(mixed, pace, work));
-    const [load, rows] = [summarize(result[0]), await lightClient.readBack()];
-    printProgress(`  light client: ${summaryText(load)}; ${readBackText(rows)}`);
+    this.idle ??= await lightClient.alone(options.seconds);
+    const { result, findings } = await this.metered(() => lightClient.beside(work));
+    const { load } = result;
     return [
-      ...result[1],
-      requirement(
-        "the light client has no failed request or lost write",
-        `${errorsText(load)}, ${rows.lost + rows.unread} lost`,
-        load.succeeded > 0 && load.failed + rows.lost + rows.unread === 0,
-        load,
-      ),
+      ...result.result,
+      result.finding,
       target(
         "its p99 is within three times its idle value",
         `${load.overallP99Ms.toFixed(0)} ms; idle ${this.idle.p99Ms.toFixed(1)} ms`,

@@ -76,7 +76,8 @@ export function measuredLaunchOf(times: Times, hotRows: number): Conditions {
     ...launchOf(times),
     // The scrubber's default rate suits a disk with many times these reads.
     startOptions: ["--disk-reads", String(nodeReads), "--scrub-rate", "0"],
-    limits: { nodeMemory: 192, nodeReads },
+    // The process itself takes most of this.
+    limits: { nodeMemory: 320, nodeReads },
     hotRows,
     bursts: [{ tenant: hotTenant, atS: times.notice, seconds: times.seconds, rate: 3 * nodeReads }],
   };

@@ -76,6 +76,12 @@ export function mainThreadFaultsOf(pid: number): number {
   return Number(readProcFile(pid, `task/${pid}/stat`)?.split(") ").at(-1)?.split(" ")[9]);
 }
 
+/** The CPU time of this process's children that have ended. */
+export function endedChildrenCpuMs(): number {
+  const [user, system] = readProcFile(process.pid, "stat")?.split(") ").at(-1)?.split(" ").slice(13) ?? [];
+  return (Number(user) + Number(system)) * tickMs;
+}
+
 /** NaN if the process has exited. */
 export function descriptorCountOf(pid: number): number {
   try {

@@ -36,6 +36,8 @@ export interface Environment {
   readonly batchBytes: number;
   /** Faults may remove log records, so a change feed may end with `TRIMMED`. */
   readonly losesLog: boolean;
+  /** Tables beside the workload's that are filled with files, which leaves them a gap in a continuous backup. */
+  readonly loadedTables?: RegExp;
   /** Sends one plain NATS request with operator permissions. */
   readonly request: Call;
   addUser(user: AddUserOptions): Promise<void>;

@@ -63,7 +63,8 @@ export class PointInTime {
   /** Call when the cluster is healthy and the callers have stopped. */
   async check(): Promise<void> {
     const { run } = this;
-    const catalog = await this.catchUp();
+    const all = await this.catchUp();
+    const catalog = { ...all, spans: all.spans.filter(({ table }) => run.env.loadedTables?.test(table) !== true) };
     const random = run.random.fork("restore times");
     const times = await this.sampleTimes(catalog);
     const { gaps } = coverageOf(catalog);
