@@ -14,7 +14,7 @@ import { moveContextOf } from "./moves/context.js";
 import { MovesMemory } from "./moves/memory.js";
 import { phases } from "./moves/phases.js";
 import { inTime } from "./moves/timeout.js";
-import { forgetWarmed } from "./moves/warming.js";
+import { continueWarming } from "./moves/warming.js";
 import type { LeaderState } from "./state.js";
 
 export function createMovesMemory(): MovesMemory {
@@ -35,7 +35,7 @@ export function advanceMoves(state: LeaderState, draft: Draft, context: Context)
     );
   }
   forgetEnded(state.moves, draft.view);
-  forgetWarmed(state, context.nowMs);
+  continueWarming(state, draft.view, context.nowMs);
 }
 
 function carryOut(

@@ -49,8 +49,8 @@ export function dispatchPart(
       places.map((index) => ({ slot: { job: id, part, index }, result: { op: "fault", fault: why } })),
     );
   }
-  state.warmer.note(ops, places);
   const left = readNow(slot, job, part, ops, places, nowMs);
+  state.warmer.note(ops, places, left);
   const expedited = slot.assignment.primary === state.config.id ? none : expedite(state, nowMs);
   if (left.length === 0)
     return job.missing === 0 && state.jobs.has(id) ? finish(state, id, job, nowMs).concat(expedited) : expedited;

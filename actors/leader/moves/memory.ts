@@ -5,17 +5,20 @@ import type { FragmentId, NodeId } from "../../../src/base/names/subjects.js";
 import { CopyWatch } from "../copy-watch.js";
 import { Arrivals } from "./arrivals.js";
 
-interface Warming {
+export interface Warming {
   readonly to: NodeId;
   /** The epoch that the handover will end. */
   readonly epoch: number;
-  readonly ticket: Ticket;
+  /** The request that is outstanding, if any. */
+  ticket: Ticket | undefined;
+  /** The cursor for the next request, while the node's hit rate is too low. */
+  coldUntil?: number | undefined;
   /** Another node was warmed for this handover before. */
   readonly isSecond: boolean;
-  /** False while the request is outstanding. */
   isDone: boolean;
-  /** Set by the first sweep after the request. */
+  /** The times of the first request and of the latest, set by the sweep after each. */
   sinceMs?: number;
+  askedMs?: number;
 }
 
 export class MovesMemory {

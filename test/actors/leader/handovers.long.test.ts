@@ -1,9 +1,9 @@
-// Tests that planned handovers wait for the successor's cache, but not for long.
+// Tests that planned handovers wait for the successor's cache, but not forever.
 
 import assert from "node:assert/strict";
 import { subjects } from "../../../src/base/names/subjects.js";
 import { cluster } from "./measured-cluster.js";
-import { createTable, Sim } from "./world.js";
+import { createTable, Sim, timing } from "./world.js";
 
 function stage(answerMs: number) {
   const sim = new Sim();
@@ -45,6 +45,43 @@ describe("warming before a handover", () => {
         );
       }
     });
+
+  for (const [name, start] of Object.entries(planned).slice(0, -1))
+    it(`repeats before ${name} until the hit rate is reached, for at most twelve rebuild periods`, () => {
+      for (const coldRounds of [10, 1000]) {
+        const at = stage(100);
+        const { asked } = at.sim;
+        at.sim.answerOf = () => (asked.length <= coldRounds ? { coldUntil: 7 * asked.length } : {});
+        start(at);
+        at.sim.pass(coldRounds === 10 ? 9000 : 12 * timing.rebuildAfterMs - 5000);
+        assert.equal(at.fragment().primary, at.from.id);
+        at.sim.pass(6000);
+        assert.notEqual(at.fragment().primary, at.from.id);
+        assert.ok(asked.length === coldRounds + 1 || (coldRounds > 60 && asked.length <= 60), `${asked.length}`);
+        assert.deepEqual(asked[2]?.body, { kind: "warm", fragment: 0, withinMs: 2000, after: 14 });
+      }
+    });
+
+  it("does not repeat while the primary is stopping or saturated", () => {
+    const pressure = {
+      objectiveMs: 100,
+      latencyMs: 0,
+      queueMs: 0,
+      shedQps: 0,
+      cpuUsed: 1,
+      cpuAvailable: 1,
+      appendMs: 0,
+    };
+    const power = { qps: 9, capacityQps: 9, basis: "learned", pressure: { ...pressure, saturatedMs: 1000 } } as const;
+    for (const change of [{ leaving: true }, { power }]) {
+      const { sim, from, follower, moveTo, untilHandover } = stage(100);
+      sim.answerOf = () => ({ coldUntil: 1 });
+      Object.assign(from, change);
+      sim.pass(200);
+      moveTo(follower);
+      assert.ok(untilHandover() < 2000);
+    }
+  });
 
   it("does not delay a failover, even while it runs", () => {
     const { sim, from, follower, moveTo, untilHandover } = stage(2500);

@@ -233,7 +233,9 @@ class Host implements World {
         const { subject, body, ticket, timeoutMs } = effect;
         sim.asked.push({ subject, body });
         const outcome =
-          sim.answerMs < timeoutMs ? ({ kind: "answer", body: {} } as const) : ({ kind: "timeout" } as const);
+          sim.answerMs < timeoutMs
+            ? ({ kind: "answer", body: sim.answerOf() } as const)
+            : ({ kind: "timeout" } as const);
         return this.later({ kind: "answered", ticket, outcome }, Math.min(sim.answerMs, timeoutMs));
       }
       case "compute": {
@@ -286,6 +288,7 @@ export class Sim {
   /** Requests that leaders have sent to nodes, which reply after `answerMs`. */
   readonly asked: { readonly subject: string; readonly body: unknown }[] = [];
   answerMs = 1;
+  answerOf = (): object => ({});
   readonly jobs: Job[] = [];
   readonly hosts = new Map<string, Host>();
   readonly nodes = new Map<string, ScriptedNode>();

@@ -24,6 +24,7 @@ function warm(withinMs: number, pace: number, outcome?: AskOutcome): number[][] 
     primary.note(
       { fragment: row < 100 ? 16 : 32, epoch: 1, ops: [{ op: "get", position: Uint8Array.of(row) } as Op] },
       [0],
+      [],
     );
   const [ask] = request(next, { kind: "warm", fragment: 16, withinMs }) ?? [];
   assert.ok(ask?.kind === "ask" && ask.subject === subjects.peer("n1"));
@@ -49,6 +50,31 @@ describe("cache warming", () => {
     );
   });
 
+  it("reports a cold cache only if it misses clearly more than the primary, and then judges only later requests", () => {
+    const [primary, next] = [createWarmer(), createWarmer()];
+    function round(rows: number, isPrimaryMiss: (row: number) => boolean, after?: number): unknown {
+      const ops = Array.from({ length: rows }, (_, row) => ({ op: "get", position: Uint8Array.of(row) }) as Op);
+      const places = [...ops.keys()];
+      primary.note({ fragment: 16, epoch: 1, ops }, places, places.filter(isPrimaryMiss));
+      const [ask] = request(next, { kind: "warm", fragment: 16, withinMs: 1000, after }) ?? [];
+      assert.ok(ask?.kind === "ask");
+      const [keys] = request(primary, ask.body as object) ?? [];
+      assert.ok(keys?.kind === "reply");
+      let effect = next.onAnswered(ask.ticket, { kind: "answer", body: keys.body }, 0)?.[0];
+      while (effect?.kind === "prefetch") effect = next.onPrefetched(effect.ticket, 0)?.[0];
+      return effect?.kind === "reply" && effect.body;
+    }
+    assert.deepEqual(
+      [
+        round(200, () => false),
+        round(200, (row) => row < 95, 200),
+        round(200, (row) => row < 50, 400),
+        round(20, () => false, 600),
+      ],
+      [{ coldUntil: 200 }, {}, { coldUntil: 600 }, {}],
+    );
+  });
+
   it("ends if the primary gives no valid answer", () => {
     assert.deepEqual(warm(1000, 1, { kind: "timeout" }), []);
     assert.deepEqual(warm(1000, 1, { kind: "answer", body: { positions: [7] } }), []);
@@ -65,7 +91,7 @@ describe("cache warming", () => {
     const recent = new RecentKeys(3);
     for (const length of [1, 2, 500, 4]) recent.add(0, new Uint8Array(length));
     assert.deepEqual(
-      recent.of(0, 9).map(({ length }) => length),
+      recent.of(0, 9).positions.map(({ length }) => length),
       [4, 63, 2],
     );
   });
