@@ -1,6 +1,7 @@
 // A node's load and capacity as sent in heartbeats. Nodes of 0.1 and 0.2 omit the optional fields.
 
 import * as z from "zod";
+import { usableDiskShare } from "./disk-capacity.js";
 import { pressureSchema } from "./pressure.js";
 import { maxShedShare } from "./saturation.js";
 
@@ -53,12 +54,14 @@ export function isShedding({ pressure, qps }: NodeCapacity): boolean {
 /** The work per second that a typical disk sustains with the cluster's mix of requests; infinite if none is known. */
 export function diskCapacityOf(reports: readonly NodeCapacity[]): number {
   const limits = reports.flatMap(({ pressure }) => pressure?.disk?.readLimit ?? []).sort((a, b) => a - b);
+  const limit = limits[limits.length >> 1] ?? 0;
+  const share = usableDiskShare(limit, reports.find(({ pressure }) => pressure)?.pressure?.objectiveMs ?? 0);
   let [servedWork, reads] = [0, 0];
   for (const { work = 0, capacityWork = 0, pressure } of reports) {
-    servedWork += Math.min(work, capacityWork);
+    servedWork += Math.min(work, capacityWork / share);
     reads += pressure?.disk?.readsPerSecond ?? 0;
   }
-  return ((limits[limits.length >> 1] ?? 0) * servedWork) / reads || Number.POSITIVE_INFINITY;
+  return (share * limit * servedWork) / reads || Number.POSITIVE_INFINITY;
 }
 
 /** A node that hardly reads its disk, such as a new one, would do so if it took load from the others. */

@@ -1,6 +1,6 @@
 // Measures a node's capacity: the load that it sustains within the latency objective. It is the CPU available to the
 // node (`resources.ts`) times the work that a core sustains (`efficiency.ts`), so it follows changes of a CPU limit.
-// - If the disk would reach its limit first (`disk.ts`), the capacity is the load at which it does.
+// - If the disk would reach its limit first (`disk-capacity.ts`), that is the capacity.
 // - Load and capacity refer to the same mix of operations, both in work and in queries per second.
 // - A node that is slower than its load explains reports a lower capacity.
 // - A configured limit replaces the measurement.
@@ -11,6 +11,7 @@ import type { NodeCapacity, PeerCapacity } from "./capacity-report.js";
 import type { WorkDone } from "./cost-model.js";
 import { Delays } from "./delays.js";
 import { DiskMeter } from "./disk.js";
+import { DiskCapacity, usableDiskShare } from "./disk-capacity.js";
 import { afterLimitChange, assumedEstimate, observe, type Prior, priorEstimate } from "./efficiency.js";
 import type { Pressure } from "./pressure.js";
 import { availableCpu, type ResourceGauge } from "./resources.js";
@@ -56,8 +57,6 @@ const minWindowMs = 900;
 /** Time constants of the moving averages. */
 const mixMs = 4000;
 const coresMs = 10_000;
-/** A few cache misses, as after a start, say nothing about the mix at full load. */
-const minDiskUtilization = 0.05;
 const measuredDisk = { source: "saturation", uncertainty: 1.25 } as const;
 const statedDisk = { ...measuredDisk, source: "extrapolated" } as const;
 const assumedDisk = { source: "extrapolated", uncertainty: 2 } as const;
@@ -75,7 +74,8 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
   const atStart = resources?.take();
   let cores = Math.min(1, atStart?.cpu.quota?.cores ?? 1);
   const diskMeter = atStart?.disk && new DiskMeter(atStart.disk, options.diskReadsPerSecond);
-  /** The work per second at which the disk would be at its limit. */
+  const diskCapacity = new DiskCapacity();
+  /** The work per second that the disk sustains within the objective. */
   let diskWork = Number.POSITIVE_INFINITY;
   let pressure: Pressure | undefined;
   let cpuLimit: number | undefined;
@@ -92,6 +92,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
     const { cpu } = use;
     const waits = delays.take();
     const available = availableCpu(cpu, nodesOnMachine);
+    const readLimitBefore = diskMeter?.readLimit;
     const isNewLimit = pressure === undefined || pressure.cpuLimit !== cpu.quota?.cores;
     cores += (available.cores - cores) * (isNewLimit ? 1 : 1 - Math.exp(-spanMs / coresMs));
     const disk =
@@ -102,8 +103,12 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
         turnMs: (((cpu.sharedThread?.used ?? cpu.thread) + cpu.waiting) * spanMs) / Math.max(1, use.turns),
       });
     const isDiskExhausted = disk?.exhaustedBy !== undefined;
-    const isDiskUsed = disk !== undefined && (isDiskExhausted || disk.utilization >= minDiskUtilization) && work > 0;
-    diskWork = isDiskUsed ? (work * perSecond) / disk.utilization : Number.POSITIVE_INFINITY;
+    if (disk !== undefined && diskMeter !== undefined) {
+      diskCapacity.rescale(diskMeter.readLimit / (readLimitBefore ?? diskMeter.readLimit));
+      const { utilization } = disk;
+      diskCapacity.observe({ spanMs, work: work * perSecond, utilization, isExhausted: isDiskExhausted, isCopying });
+      diskWork = diskCapacity.maxWork * usableDiskShare(diskMeter.readLimit, objectiveMs);
+    }
     const bottleneck = bottleneckOf({
       ...{ use, available, waits, objectiveMs, served, unserved, isDiskExhausted },
       load: (work * perSecond) / (cores * efficiency.workPerCore),

@@ -116,6 +116,11 @@ export class DiskMeter {
     return (this.reads.rate ?? this.writes.rate) !== undefined;
   }
 
+  /** Measured, stated or assumed. */
+  get readLimit(): number {
+    return this.reads.rate ?? this.statedReadLimit ?? this.assumedReadLimit;
+  }
+
   observe(window: DiskWindow): DiskLoad {
     const { spanMs, counters } = window;
     const { before } = this;
@@ -146,10 +151,7 @@ export class DiskMeter {
     }
     this.assumedReadLimit = Math.max(this.assumedReadLimit, diskTuning.assumedHeadroom * reads);
     const readLimit = this.reads.rate ?? this.statedReadLimit;
-    const utilization = Math.max(
-      reads / (readLimit ?? this.assumedReadLimit),
-      writeWork / (this.writes.rate ?? Number.POSITIVE_INFINITY),
-    );
+    const utilization = Math.max(reads / this.readLimit, writeWork / (this.writes.rate ?? Number.POSITIVE_INFINITY));
     // Background work is not to blame if the requests that it displaces would exceed the limit on their own.
     const isOverloaded = queue === "reads" && reads * window.demandRatio > (readLimit ?? Number.POSITIVE_INFINITY);
     const exhaustedBy = isOverloaded ? "reads" : mainUse;

@@ -56,6 +56,8 @@ const minSaturatedMs = 3000;
 const usualThreadShare = 0.8;
 /** The weight of an interval with copies. It is not zero, because they may go on for hours. */
 const copyingWeight = 0.05;
+/** A node that uses less of its CPU is delayed by something else, such as a busy neighbour, and not by its load. */
+const minBusyShare = 0.5;
 const maxEvidenceMs = 10_000;
 const minLoad = 0.01;
 /** From this fraction of the proven load on, an interval can revise it. */
@@ -100,7 +102,7 @@ export function observe(before: Estimate, seen: Observation): Estimate {
   const extrapolated = Math.max(achieved, before.usefulShare * fullyBatched);
   // Larger batches take longer to fill and to run, so there must be latency to spare. A pause for garbage collection or
   // compilation raises the latency of one interval at any load.
-  const lastingLatency = Math.min(1, seen.latency, seen.previousLatency);
+  const lastingLatency = cpu.own < minBusyShare * coresAvailable ? 0 : Math.min(1, seen.latency, seen.previousLatency);
   const workPerCore = isSaturated
     ? sustainedShare * Math.min(achieved, work / coresAvailable)
     : Math.min(extrapolated, achieved / lastingLatency);

@@ -6,6 +6,7 @@ import type { HealthReport } from "../../../src/control/health/report.js";
 import { diskText } from "../../../src/control/health/texts.js";
 import { createCapacityMeter, type NodeCapacity } from "../../../src/prediction/load/capacity.js";
 import { diskCapacityOf, utilizationOf, withDiskCapacity } from "../../../src/prediction/load/capacity-report.js";
+import { usableDiskShare } from "../../../src/prediction/load/disk-capacity.js";
 import { cluster } from "./measured-cluster.js";
 import type { Sim } from "./world.js";
 
@@ -13,6 +14,9 @@ interface Second {
   /** Offered gets, each of which needs a device read. */
   readonly gets: number;
   readonly limit: number;
+  /** Replaces that with a share of the gets. */
+  readonly missShare?: number;
+  readonly isCopying?: boolean;
   /** Background traffic, which fills the disk's queue. */
   readonly background?: { readonly reads: number; readonly readBytes: number; readonly writtenBytes: number };
   /** The event loop is always busy, in turns of 100 ms. */
@@ -37,12 +41,12 @@ function modelledNode(diskReadsPerSecond?: number): (second: Second) => NodeCapa
     diskReadsPerSecond,
     resources: { machine: "one", take },
   });
-  return ({ gets, limit, background, isCpuBound, measuredMs, writeStall = 0 }) => {
+  return ({ gets, limit, background, isCpuBound, measuredMs, writeStall = 0, missShare = 1, isCopying = false }) => {
     const served = Math.min(gets, limit);
     const readMs = measuredMs ?? (gets > limit || background || isCpuBound ? 200 : 1);
     [own, turns] = isCpuBound ? [1, 10] : [0.1, 500];
     for (let second = 0; second < 5; second++) {
-      disk.diskReads += served;
+      disk.diskReads += missShare * served;
       disk.writeStallMs += 1000 * writeStall;
       disk.readWaitMs += served * readMs;
       disk.readBusyMs += Math.min(1000, served * readMs);
@@ -56,10 +60,17 @@ function modelledNode(diskReadsPerSecond?: number): (second: Second) => NodeCapa
         counts: [served],
         unserved: gets - served,
         unservedWork: gets - served,
+        isCopying,
       });
     }
     return meter.power;
   };
+}
+
+/** Demand divided by the load at which the disk would be fully used. */
+function diskUse(report: NodeCapacity): number {
+  const share = usableDiskShare(report.pressure?.disk?.readLimit ?? Number.POSITIVE_INFINITY, 100);
+  return Math.round(1000 * share * utilizationOf(report)) / 1000;
 }
 
 function healthOf(sim: Sim): HealthReport {
@@ -76,21 +87,41 @@ function scaledUnder(second: Second): { readonly summary: string; readonly nodes
 }
 
 describe("capacity with a limited disk", () => {
-  for (const limit of [150, 3000, 16_000])
+  for (const [limit, usable] of [
+    [150, 127],
+    [3000, 2850],
+    [16_000, 15_200],
+  ] as const)
     it(`infers a limit of ${limit} reads/s, keeps it at a lower load, and drops it once it is raised`, () => {
       const run = modelledNode();
       assert.equal(run({ gets: 0.9 * limit, limit }).pressure?.disk?.readLimit, undefined);
       const saturated = run({ gets: 2 * limit, limit });
-      assert.deepEqual([Math.round(saturated.capacityQps), utilizationOf(saturated)], [limit, 2]);
-      assert.equal(utilizationOf(run({ gets: limit / 4, limit })), 0.25);
-      assert.ok(utilizationOf(run({ gets: 2 * limit, limit: 10 * limit })) <= 0.5);
+      assert.deepEqual([Math.round(saturated.capacityQps), diskUse(saturated)], [usable, 2]);
+      assert.equal(diskUse(run({ gets: limit / 4, limit })), 0.25);
+      assert.ok(diskUse(run({ gets: 2 * limit, limit: 10 * limit })) <= 0.5);
     });
 
   it("uses a stated limit before any overload, and a measured one after it", () => {
     const run = modelledNode(200);
-    assert.equal(utilizationOf(run({ gets: 150, limit: 160 })), 0.75);
+    assert.equal(diskUse(run({ gets: 150, limit: 160 })), 0.75);
     run({ gets: 320, limit: 160 });
-    assert.equal(utilizationOf(run({ gets: 80, limit: 160 })), 0.5);
+    assert.equal(diskUse(run({ gets: 80, limit: 160 })), 0.5);
+  });
+
+  it("uses the miss rate at the peak, and not that of a quiet night or of a copy", () => {
+    const run = modelledNode(1000);
+    const peak = { gets: 1200, limit: 1e6, missShare: 0.5 };
+    const capacities = [
+      peak,
+      peak,
+      { ...peak, gets: 300, missShare: 0.2 },
+      { ...peak, missShare: 0.8, isCopying: true },
+    ];
+    const [, atPeak = 0, atNight, copying = 0] = capacities.map((second) => Math.round(run(second).capacityQps));
+    assert.deepEqual([atPeak, atNight], [1900, 1900]);
+    assert.ok(copying > 0.97 * atPeak, `${copying}`);
+    for (let times = 0; times < 10; times++) run({ ...peak, missShare: 0.8 });
+    assert.ok(run({ ...peak, missShare: 0.8 }).capacityQps < 1200, "a lasting change is followed");
   });
 
   it("does not take a busy event loop for a slow disk", () => {
@@ -122,7 +153,7 @@ describe("capacity with a limited disk", () => {
 
   it("expects a new node to be limited like the others", () => {
     const [busy, empty] = [modelledNode()({ gets: 6000, limit: 3000 }), modelledNode()({ gets: 0, limit: 3000 })];
-    assert.equal(withDiskCapacity(empty, diskCapacityOf([busy, empty])).capacityWork, 3000);
+    assert.equal(withDiskCapacity(empty, diskCapacityOf([busy, empty])).capacityWork, 2850);
   });
 
   it("names the disks and adds a node at twice their limit", () => {

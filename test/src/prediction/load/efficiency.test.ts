@@ -32,6 +32,13 @@ describe("work per core", () => {
     assert.equal(Math.round(estimateOf({ latency: 0.9, previousLatency: 0.9 })), Math.round(30_000 / 0.9));
   });
 
+  it("is not lowered by the delays that a busy neighbour causes at a light load", () => {
+    const light = { work: 2000, turns: 400, cpu: { own: 0.1, thread: 0.09 }, coresAvailable: 0.4 };
+    const quiet = estimateOf(light);
+    assert.notEqual(quiet, assumedEstimate.workPerCore);
+    assert.equal(estimateOf({ ...light, latency: 3, previousLatency: 3 }), quiet);
+  });
+
   describe("after a busy day", () => {
     const repeat = (from: Estimate, seconds: number, change: Partial<Observation>): Estimate =>
       Array.from({ length: seconds }).reduce<Estimate>((before) => observe(before, { ...throttled, ...change }), from);
