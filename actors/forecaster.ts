@@ -35,7 +35,7 @@ import { armRollups, isRollupWriter, rollupTimer, startRollups } from "./forecas
 import { createSampleQueue } from "./forecaster/sample-queue.js";
 import { refreshCalendar } from "./forecaster/special-days.js";
 import type { ForecasterConfig, ForecasterMessage, ForecasterState } from "./forecaster/state.js";
-import { createTotal, onTotalFitted, publishTotal, refitTotal } from "./forecaster/total.js";
+import { createTotal, publishTotal } from "./forecaster/total.js";
 import { fitTuning, memberTuning } from "./forecaster/tuning.js";
 import { armTurn, onTurn, turnTimer } from "./forecaster/work-loop.js";
 
@@ -131,10 +131,7 @@ const handlers: Handlers<Own, ForecasterMessage> = {
   logRead: ({ state }, message, context) => onTail(state, message, context),
   versionsSurveyed: () => none,
   streamRead: ({ state }, message, context) => onStream(state, message, context),
-  computed: ({ state }, message, context) =>
-    onTotalFitted(state, message, context) ??
-    onGathered(state, message, context) ??
-    onComputed(state, message, context),
+  computed: ({ state }, message, context) => onGathered(state, message, context) ?? onComputed(state, message, context),
   woke: (own, message, context) => onWoke(own, message, context),
   childFailed({ state }, { id, error }, context) {
     if (isRollupWriter(id))
@@ -251,12 +248,12 @@ function onTail(state: ForecasterState, message: WorldMessage, context: Context)
     if (step.advanced) state.declaredShares.clear();
     // No series is owned until membership has settled; the replay covers what happened before.
     const followed = state.settled ? step.events.flatMap((event) => onEvent(state, tail.view, event, context)) : none;
-    const total = refreshCalendar(state) ? refitTotal(state, context) : none;
+    const isTotalDue = refreshCalendar(state) && state.settled && state.replay === undefined;
     const isImported = state.settled && step.events.some(({ kind }) => kind === "loadHistoryImported");
     return [
       ...step.effects,
       ...followed,
-      ...total,
+      ...(isTotalDue ? publishTotal(state, context) : none),
       ...(isImported ? rereadHistory(state, context) : none),
       ...armTurn(state),
     ];

@@ -32,8 +32,6 @@ export function followClock(state: ForecasterState, context: Context): Effects {
   state.forecastCache.sweep(context.nowMs, -1);
   total.means.clear();
   total.nodes.clear();
-  total.running = undefined;
-  total.said = undefined;
   const replay = state.settled ? reassignSeries(state, context, true) : none;
   return [{ kind: "log", level: "warn", event: "clockSetBack", fields: { backMs } }, ...replay];
 }

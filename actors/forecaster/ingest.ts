@@ -100,8 +100,6 @@ export function reassignSeries(
 export function rereadHistory(state: ForecasterState, context: Context): Effects {
   for (const key of [...state.entries.keys()]) dropEntry(state, key, context.nowMs);
   state.pendingWork.adoptions = [];
-  state.total.running = undefined;
-  state.total.said = undefined;
   if (state.replay !== undefined) state.replay.isOutdated = true;
   return reassignSeries(state, context, true);
 }

@@ -18,12 +18,13 @@ export function refreshCalendar(state: ForecasterState): boolean {
 }
 
 /** Returns undefined if there is no calendar. */
-export function specialDaysOf({ specialCalendar: calendar }: ForecasterState, slotMs: number): SpecialDays | undefined {
-  return calendar && new SpecialDays({ calendar, startMs: 0, slotMs });
-}
-
-export function specialDaysFor(state: ForecasterState, { horizon }: Pick<Lane, "horizon">): SpecialDays | undefined {
-  return horizon.name === "long" ? specialDaysOf(state, horizon.slotMs) : undefined;
+export function specialDaysFor(
+  { specialCalendar: calendar }: ForecasterState,
+  { horizon }: Pick<Lane, "horizon">,
+): SpecialDays | undefined {
+  return horizon.name === "long"
+    ? calendar && new SpecialDays({ calendar, startMs: 0, slotMs: horizon.slotMs })
+    : undefined;
 }
 
 export function hasOldCalendar({ specialCalendar }: ForecasterState, { horizon, special }: Lane): boolean {

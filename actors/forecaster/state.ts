@@ -1,7 +1,7 @@
 // Types of a forecaster's state: its series, its peers, and the jobs running on worker threads.
 
 import type { HostSettings } from "../../src/api/options/derived.js";
-import type { RecordNews, SeriesNews, TotalNews } from "../../src/api/protocol/forecast.js";
+import type { RecordNews, SeriesNews } from "../../src/api/protocol/forecast.js";
 import type { Timing } from "../../src/base/config/limits.js";
 import type { Request, Ticket, WorldMessage } from "../../src/base/kernel/effect.js";
 import type { Hash } from "../../src/base/kernel/hash.js";
@@ -134,16 +134,6 @@ export interface TotalMemory {
   readonly means: Map<number, number>;
   /** Mean number of reporting nodes per slot. */
   readonly nodes: Map<number, number>;
-  running:
-    | {
-        readonly ticket: Ticket;
-        readonly slotMs: number;
-        readonly origin: number;
-        readonly special: SpecialDays | undefined;
-        readonly peak: number;
-      }
-    | undefined;
-  said: TotalNews | undefined;
   /** Samples have arrived too late for their slot, although the stream has them. */
   hasMissed: boolean;
 }

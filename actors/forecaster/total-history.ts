@@ -34,7 +34,8 @@ export function totalHistoryOf(state: ForecasterState, wallMs: number): TotalHis
   const loads = all.subarray(-totalHistorySlots);
   const first = end - loads.length;
   const nodes = loads.map((_, at) => total.nodes.get(first + at) || Number.NaN);
-  return withDeclaredLoad(state, { slotMs, first, loads, nodes, usual, expected: special?.expected() });
+  const ahead = special && { expected: special.expected(), isGuess: special.isGuess() };
+  return withDeclaredLoad(state, { slotMs, first, loads, nodes, usual, ...ahead });
 }
 
 function withDeclaredLoad(state: ForecasterState, history: TotalHistory, isYoung = false): TotalHistory {

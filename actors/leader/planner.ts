@@ -86,8 +86,7 @@ export function onForecasts(state: LeaderState, body: unknown, context: Context)
   const { planner, scaling } = state;
   const news = decodeNews(body);
   if (!news.ok) return [rejected("forecast", news.fault.message)];
-  if (news.value.total !== undefined) scaling.total = news.value.total;
-  if (news.value.totalHistory !== undefined) scaling.total = { ...scaling.total, history: news.value.totalHistory };
+  scaling.history = news.value.totalHistory ?? scaling.history;
   planner.slotMs = news.value.slotMs;
   planner.forecastCache.post(news.value, context.nowMs);
   const { curves, forecaster } = news.value;

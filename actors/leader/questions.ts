@@ -73,7 +73,7 @@ function under<Field extends keyof Done>(field: Field, result: Result<Done[Field
 /** Null until a forecaster has published the history. */
 function loadHistoryReport(state: LeaderState): LoadHistory | null {
   const { view } = state.tail;
-  const history = state.scaling.total?.history;
+  const { history } = state.scaling;
   if (history === undefined) return null;
   const nodes = [...view.nodes.values()].filter((node) => node.state === "up" && !node.draining).length;
   let [copies, bytes] = [0, 0];

@@ -35,11 +35,11 @@ export function scaleNodes(state: LeaderState, draft: Draft, context: Context): 
   for (const node of expiredAbsent(draft.view, context.wallMs)) draft.emit({ kind: "nodeRemoved", node });
   if (policy.scaling === undefined) {
     cancelDrains(draft);
-    if (memory.total?.history === undefined) return;
+    if (memory.history === undefined) return;
   }
   if (memory.term !== term) {
     const inherited = draft.view.scaling === undefined ? {} : { inheritedAtMs: context.nowMs };
-    state.scaling = { ...createScalingMemory(), ...inherited, term, total: memory.total };
+    state.scaling = { ...createScalingMemory(), ...inherited, term, history: memory.history };
   }
   const isSettled = leadership.kind === "leading" && context.nowMs - leadership.sinceMs >= settledMs;
   const nodes = scaledNodes(state, draft.view, scaling, context.wallMs);
@@ -64,7 +64,7 @@ function timeResize(
   nodes: readonly ScaledNode[],
   { nowMs, wallMs }: Context,
 ): void {
-  const { history } = memory.total ?? {};
+  const { history } = memory;
   const ageMs = history === undefined ? 0 : wallMs - endOf(history) * history.slotMs;
   const staying = activeNodes(nodes);
   const isMoving = [...view.moves.values()].some(

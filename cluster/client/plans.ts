@@ -78,6 +78,14 @@ export interface SizingInfo {
   readonly resizeMs: number;
   /** The resizes of the next 24 hours. */
   readonly schedule: readonly { readonly atMs: number; readonly nodes: number; readonly why: string }[];
+  /** The total queries per second that the schedule expects, with a 90 % interval. Absent for the first two days. */
+  readonly forecast?: {
+    readonly atMs: number;
+    readonly stepMs: number;
+    readonly low: readonly number[];
+    readonly middle: readonly number[];
+    readonly high: readonly number[];
+  };
   /** Up to a week of actual use, and the cheapest fixed cluster that would have met the budget. */
   readonly past?: {
     readonly days: number;

@@ -3,7 +3,6 @@
 
 import type { QuotaLine } from "../../src/api/protocol/admin.js";
 import type { HorizonName } from "../../src/prediction/forecast/horizons.js";
-import { highIndex, lowIndex, medianIndex, quantileCount } from "../../src/prediction/forecast/quantiles.js";
 import type { PlanInfo } from "../client/index.js";
 import type { ClusterMonitor } from "../monitoring/collector/monitor.js";
 import type { Band } from "../monitoring/collector/node-forecasts.js";
@@ -236,6 +235,7 @@ function planned(step: Step): PlannerStep {
 export function dayOf(monitor: ClusterMonitor, nowMs = Date.now()): Day {
   const hour = hourHistory(monitor);
   const [plan] = plansOf(monitor);
+  const total = plan?.sizing?.forecast;
   const up = monitor.poller.nodes().filter(({ state }) => state === "up");
   const capacities = up.flatMap(({ id }) => monitor.replicas.nodes().get(id)?.power?.capacityQps ?? []);
   const mean = capacities.reduce((sum, each) => sum + each, 0) / Math.max(1, capacities.length);
@@ -247,14 +247,14 @@ export function dayOf(monitor: ClusterMonitor, nowMs = Date.now()): Day {
     day: withCapacities(monitor, dayHistory(monitor, hour)),
     hourAhead: near && forecastOf(near),
     planned: plannedLine(plansOf(monitor)),
-    dayAhead: dayForecast(monitor),
+    dayAhead: total === undefined ? null : forecastOf(total),
     capacity: Math.round(mean * up.length),
     nodes: up.length,
     next: plan?.scaling?.next ?? null,
     marks: marksOf(monitor, plan, nowMs),
     learning: {
       hour: warmUpNote(monitor, "short") || unreliableNote(plan),
-      day: learningText(monitor.nodeForecasts.total()),
+      day: total === undefined ? "The forecast of the next day begins after two days of load." : "",
     },
   };
 }
@@ -269,7 +269,7 @@ function warmUpNote({ nodeForecasts }: ClusterMonitor, horizon: HorizonName): st
   const series = records.reduce((sum, record) => sum + record.series, 0);
   if (series === 0) return "There is no forecast yet: it begins a minute after the first query.";
   const matured = records.reduce((sum, record) => sum + record.matured, 0) / series;
-  return learningText({ slotMs: nodeForecasts.slotMs(horizon), record: { matured } });
+  return learningText(matured, nodeForecasts.slotMs(horizon));
 }
 
 function unreliableNote(plan: PlanInfo | undefined): string {
@@ -325,16 +325,6 @@ function dayHistory({ nodeForecasts }: ClusterMonitor, hour: LoadHistory): LoadH
     loads: Array.from(history.loads, known),
     nodes: Array.from(history.nodes, (count) => (Number.isNaN(count) || count === 0 ? null : Math.round(count))),
   };
-}
-
-function dayForecast({ nodeForecasts }: ClusterMonitor): ForecastBand | null {
-  const total = nodeForecasts.total();
-  if (total === undefined) return null;
-  const { slotMs, origin, steps } = total;
-  const column = (level: number): number[] =>
-    Array.from({ length: steps.length / quantileCount }, (_, step) => round(steps[step * quantileCount + level] ?? 0));
-  const atMs = (origin + 1) * slotMs;
-  return { atMs, stepMs: slotMs, low: column(lowIndex), middle: column(medianIndex), high: column(highIndex) };
 }
 
 function marksOf(monitor: ClusterMonitor, plan: PlanInfo | undefined, nowMs: number): Mark[] {

@@ -3,12 +3,7 @@
 // - The values depend only on the seed, not on the clients' load. Their purpose is to stress the planner.
 // - At the end, forecasts stop and the policy becomes `static`.
 
-import {
-  type ForecastNews,
-  quietForecaster,
-  type SeriesNews,
-  type TotalNews,
-} from "../../src/api/protocol/forecast.js";
+import { type ForecastNews, quietForecaster, type SeriesNews } from "../../src/api/protocol/forecast.js";
 import { encodeNews } from "../../src/api/protocol/forecast-codec.js";
 import type { Random } from "../../src/base/kernel/random.js";
 import { subjects } from "../../src/base/names/subjects.js";
@@ -161,20 +156,19 @@ export class FakeForecaster {
       this.world.network.publish(
         "prophet",
         subjects.forecasts,
-        encodeNews({ ...news, series: [], total: this.total(wallMs) }),
+        encodeNews({ ...news, series: [], totalHistory: this.total(wallMs) }),
       );
   }
 
-  /** The forecast of the total load. It is unrelated to the series, and sometimes stale or absurd. */
-  private total(wallMs: number): TotalNews {
+  /** The history of the total load. It is unrelated to the series, and sometimes stale or absurd. */
+  private total(wallMs: number): TotalHistory {
     const random = this.totals;
     if (random.next() < 0.1) this.course.now = random.next() * maxTotal;
     if (random.next() < 0.1) this.course.target = random.next() * maxTotal;
-    const steps = rowsOf(this.course.now, this.course.target, horizonSteps);
-    if (random.next() < 0.05) steps[0] = Number.NaN;
+    const isGuess = random.next() < 0.05;
     const lateSlots = random.next() < 0.1 ? random.below(20) : 0;
     const origin = Math.floor(wallMs / slotMs) - 1 - lateSlots;
-    return { slotMs, origin, steps, record: goodRecord, history: this.history(origin) };
+    return { ...this.history(origin), isGuess };
   }
 
   /** A short cycle, so that scaling pays, with the erratic total as announced load. */

@@ -4,7 +4,7 @@
 // - Scale-in assumes the low end of the capacity estimate, and does not follow closely on saturation.
 // - The reactive policy scales like the Kubernetes autoscaler. The static and shadow policies keep the count.
 
-import type { ScalingPolicy } from "../../../src/base/config/policy.js";
+import { fixedNodes, type ScalingPolicy } from "../../../src/base/config/policy.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import type { NodeId } from "../../../src/base/names/subjects.js";
 import { clusterHealth } from "../../../src/control/health/cluster.js";
@@ -26,7 +26,7 @@ import { defaultTargetOptions, targetNodes } from "../../../src/prediction/scali
 import { capacityReports } from "../capacity.js";
 import type { LeaderState } from "../state.js";
 import { storageFloor } from "../storage.js";
-import { isSaturated, newNodeCapacity, recordLoad, totalLoad, unitOf, withoutExcess } from "./load.js";
+import { isSaturated, newNodeCapacity, recordLoad, steadyNodeLoad, totalLoad, unitOf, withoutExcess } from "./load.js";
 import type { ScalingAnswer, ScalingMemory } from "./memory.js";
 import { byController, type Facts, firstFillMs, type Inputs } from "./sizing.js";
 
@@ -36,7 +36,7 @@ const resizeCalmMs = 4000;
 export function createScalingMemory(): ScalingMemory {
   return {
     term: 0,
-    total: undefined,
+    history: undefined,
     nextAtMs: 0,
     recomputeAtMs: 0,
     loads: [],
@@ -75,11 +75,19 @@ export function decide(state: LeaderState, view: ClusterView, facts: Facts, cont
   );
   const warm = staying.flatMap(([id, report]) => (warming.has(id) ? [] : report));
   const expected = staying.map(([id, report]) => (warming.has(id) ? whenWarm(report, warm) : report));
-  const nodeLoad = newNodeCapacity(state, expected, unitOf(reports)) * policy.fullShare;
-  const slotMs = slotOf(state, scaling);
+  const causes = new Set([...view.moves.values()].map(({ cause }) => cause));
+  const { direction } = memory.resizes;
+  const [isGrowing, isShrinking] = [
+    causes.has("join") || direction === "out",
+    causes.has("drain") || direction === "in",
+  ];
+  const unit = unitOf(reports);
+  const estimate = newNodeCapacity(state, expected, unit) * policy.fullShare;
+  const nodeLoad = steadyNodeLoad(memory, estimate, unit, isGrowing || isShrinking);
+  const slotMs = slotOf(state, policy.scaling);
   const inputs: Inputs = {
     ...{ ...facts, ...boundsOf(view, scaling), state, view, context, reports, nodeLoad, slotMs },
-    startMs: startMsOf(state, scaling, before),
+    startMs: startMsOf(state, policy.scaling, before),
     storage: storageFloor(state, view, context),
   };
   const acts = policy.mode === "reactive" || policy.mode === "predictive";
@@ -89,12 +97,11 @@ export function decide(state: LeaderState, view: ClusterView, facts: Facts, cont
     return { nodes: wanted, why };
   }
   const { verdict } = clusterHealth(view, state.sessions);
-  const causes = new Set([...view.moves.values()].map(({ cause }) => cause));
   const isWarmingUp = verdict.affected.length > 0 && verdict.affected.every((id) => warming.has(id));
-  if (before.awaitedMs > 0 || causes.has("join") || isWarmingUp) memory.growingAtMs = context.nowMs;
+  if (before.awaitedMs > 0 || isGrowing || isWarmingUp) memory.growingAtMs = context.nowMs;
   if (isTroubled(verdict)) memory.saturatedAtMs = context.nowMs;
-  // A drain's own copies can delay requests. Cancelling it for that would only cause more copies.
-  if (causes.has("drain") && !reports.some(isShedding)) memory.slowedAtMs = context.nowMs;
+  // A scale-in's own copies and handovers can delay requests. Cancelling it for that would only cause more of them.
+  if (isShrinking && !reports.some(isShedding)) memory.slowedAtMs = context.nowMs;
   memory.saturatedSinceMs = verdict.state === "saturated" ? (memory.saturatedSinceMs ?? context.nowMs) : undefined;
   const answer = withStorage(inputs, verdict.state === "saturated" ? underSaturation(inputs, verdict) : byLoad(inputs));
   if (answer === undefined) return before;
@@ -179,7 +186,7 @@ function byLoad(inputs: Inputs): ScalingAnswer | undefined {
   memory.needed = nodesFor(inputs, load);
   const fits = withinBounds(inputs, before.nodes) === before.nodes && memory.needed <= before.nodes;
   const isDue = context.nowMs >= memory.recomputeAtMs || !fits;
-  if (!isDue && memory.feed?.isCurrent(memory.total?.history) === true) return undefined;
+  if (!isDue && memory.feed?.isCurrent(memory.history) === true) return undefined;
   if (isDue) memory.recomputeAtMs = context.nowMs + periodMs;
   const planned = byController(inputs, load);
   if (policy.mode === "reactive" && !isDue) return undefined;
@@ -215,11 +222,16 @@ export function boundsOf(view: ClusterView, { leastNodes, mostNodes }: ScalingPo
   return { least: Math.min(mostNodes, Math.max(leastNodes, copies)), most: mostNodes };
 }
 
-function slotOf({ scaling }: LeaderState, { horizonMs }: ScalingPolicy): number {
-  return scaling.total?.slotMs ?? horizonMs / horizonSteps;
+/** A whole number of the history's slots. */
+function slotOf({ scaling: { history } }: LeaderState, scaling: ScalingPolicy | undefined): number {
+  const wantedMs = (scaling ?? fixedNodes()).horizonMs / horizonSteps;
+  if (history === undefined) return wantedMs;
+  return (
+    history.slotMs * (scaling === undefined ? evaluationsPerSlot : Math.max(1, Math.round(wantedMs / history.slotMs)))
+  );
 }
 
-function startMsOf(state: LeaderState, scaling: ScalingPolicy, { startMs }: ScalingOrder): number {
+function startMsOf(state: LeaderState, scaling: ScalingPolicy | undefined, { startMs }: ScalingOrder): number {
   return startMs > 0 ? startMs : slotOf(state, scaling) / startsPerSlot;
 }
 

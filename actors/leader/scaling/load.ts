@@ -6,9 +6,7 @@ import { present } from "../../../src/control/plan/periods.js";
 import type { NodeCapacity } from "../../../src/prediction/load/capacity-report.js";
 import { updatePrice } from "../../../src/prediction/load/demand.js";
 import type { LeaderState } from "../state.js";
-import type { ScalingMemory } from "./memory.js";
-
-export type LoadUnit = "work" | "qps";
+import type { LoadUnit, ScalingMemory } from "./memory.js";
 
 /** A single reading is too noisy. */
 const minReadings = 8;
@@ -60,6 +58,14 @@ export function newNodeCapacity(state: LeaderState, reports: readonly NodeCapaci
   for (const { capacityQps, wellQps = capacityQps, capacityWork = 0 } of reports)
     sum += unit === "work" ? (capacityWork * wellQps) / capacityQps : wellQps;
   return sum / Math.max(1, reports.length) / (unit === "work" ? 1 : followerOverhead(state));
+}
+
+/** Copies and cold caches lower the nodes' estimates during a resize. That must not call for another one. */
+export function steadyNodeLoad(memory: ScalingMemory, nodeLoad: number, unit: LoadUnit, isResizing: boolean): number {
+  const { settled } = memory;
+  if (isResizing && nodeLoad > 0 && settled?.unit === unit) return Math.max(nodeLoad, settled.nodeLoad);
+  memory.settled = { nodeLoad, unit };
+  return nodeLoad;
 }
 
 /** Total node load divided by the query rate. It exceeds 1 because followers apply writes. */

@@ -1,6 +1,6 @@
 // What the leader remembers for autoscaling besides the ledger.
 
-import type { TotalNews } from "../../../src/api/protocol/forecast.js";
+import type { TotalHistory } from "../../../src/prediction/forecast/total-history.js";
 import type { MeanPrice } from "../../../src/prediction/load/demand.js";
 import type { ScalingConditions } from "../../../src/prediction/scaling/conditions.js";
 import type { HistoryFeed } from "../../../src/prediction/scaling/history-feed.js";
@@ -8,6 +8,8 @@ import type { ResizeTimes } from "../../../src/prediction/scaling/resize-times.j
 import type { SizingReport } from "../../../src/prediction/scaling/sizing-report.js";
 import type { NextResize } from "../../../src/prediction/scaling/status-text.js";
 import type { Recommendation } from "../../../src/prediction/scaling/target.js";
+
+export type LoadUnit = "work" | "qps";
 
 export interface ScalingAnswer {
   readonly wanted: number;
@@ -18,7 +20,7 @@ export interface ScalingAnswer {
 /** Soft state of autoscaling, reset in each term. */
 export interface ScalingMemory {
   term: number;
-  total: Partial<TotalNews> | undefined;
+  history: TotalHistory | undefined;
   nextAtMs: number;
   /** When the target node count is next recomputed, regardless of load. */
   recomputeAtMs: number;
@@ -35,6 +37,8 @@ export interface ScalingMemory {
   readonly inheritedAtMs: number;
   /** When nodes were last starting or being filled. */
   growingAtMs: number;
+  /** The usable capacity of a node before the present resize. */
+  settled?: { readonly nodeLoad: number; readonly unit: LoadUnit };
   answer: ScalingAnswer | undefined;
   feed?: HistoryFeed;
   /** What the controller was last given. */

@@ -47,7 +47,7 @@ const assumedChangedShare = 0.1;
 export function byController(inputs: Inputs, load: number): ScalingAnswer {
   const { state, view, reports, policy, scaling, nodes, before, storage, startMs, least, most } = inputs;
   const { scaling: memory } = state;
-  const history = memory.total?.history;
+  const { history } = memory;
   memory.feed ??= new HistoryFeed(inputs.slotMs / evaluationsPerSlot);
   memory.feed.take(history);
   const { controller } = memory.feed;
@@ -66,7 +66,7 @@ export function byController(inputs: Inputs, load: number): ScalingAnswer {
     isResizing: [...view.moves.values()].some(({ cause }) => cause === "join" || cause === "drain"),
     load: (load / inputs.nodeLoad) * conditions.nodeLoad,
     floors: storage && hourlyFloors(storage, controller.slotMs),
-    expected: history?.expected,
+    expected: history?.expected && broughtForward(history.expected, preparationMs(inputs) / controller.slotMs),
     hold: holdReason(inputs),
   });
   const sizing = {
@@ -74,9 +74,22 @@ export function byController(inputs: Inputs, load: number): ScalingAnswer {
     isActive: policy.mode === "predictive" && policy.scaling !== undefined,
     isResizeMeasured: memory.measuredMoveMs !== undefined,
   };
-  memory.sizing = history && sizingReport(sizing, history);
+  memory.sizing = history && sizingReport(sizing, history, memory.feed.forecast());
   const next = scheduleOf(sizing, controller.slotMs).find(({ atMs }) => atMs > sizing.atMs);
   return { wanted: decision.wanted, why: decision.why, next: next && { nodes: next.nodes, atMs: next.atMs } };
+}
+
+/** The planner lays out a peak within its horizon, and can use only the nodes that have joined by then. */
+function preparationMs(inputs: Inputs): number {
+  return inputs.policy.horizonMs + firstFillMs(inputs);
+}
+
+/** Each slot gets the highest load that is expected in it or in the next `slots`. */
+function broughtForward(expected: Float32Array, slots: number): Float32Array {
+  return expected.map((own, slot) => {
+    const known = expected.subarray(slot, slot + Math.ceil(slots) + 1).filter(Number.isFinite);
+    return known.length === 0 ? own : Math.max(...known);
+  });
 }
 
 /** The history is in queries per second. */
@@ -121,12 +134,12 @@ function fillMs({ nodes, before, policy }: Inputs, moves: ClusterView["pastMoves
 }
 
 function holdReason({ state, view, before, policy, context }: Inputs): string | undefined {
-  const { history, guess, steps } = state.scaling.total ?? {};
+  const { history } = state.scaling;
   if (before.awaitedMs > 0) return "requested nodes have not joined";
   if (history === undefined) return "there is no load history";
   const age = context.wallMs / history.slotMs - endOf(history);
   if (age > policy.staleSlots + 1) return `the load history ended ${formatDuration(age * history.slotMs)} ago`;
   if (age < -1) return "the load history is dated in the future: clocks differ";
-  if (view.calendar !== undefined && steps === undefined) return "the special days have not been forecast yet";
-  return guess === "specialDay" ? "a special day has no earlier one of its kind" : undefined;
+  if (view.calendar !== undefined && history.usual === undefined) return "the special days have not been forecast yet";
+  return history.isGuess === true ? "a special day has no earlier one of its kind" : undefined;
 }

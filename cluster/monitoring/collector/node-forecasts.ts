@@ -4,13 +4,7 @@
 
 import { setImmediate as turn } from "node:timers/promises";
 import { type CachedForecast, createForecastCache, pathsOf } from "../../../actors/forecaster/forecast-cache.js";
-import type {
-  DayNews,
-  ForecasterState,
-  ForecastNews,
-  RecordNews,
-  TotalNews,
-} from "../../../src/api/protocol/forecast.js";
+import type { DayNews, ForecasterState, ForecastNews, RecordNews } from "../../../src/api/protocol/forecast.js";
 import { limits } from "../../../src/base/config/limits.js";
 import { type FragmentId, type NodeId, partitionOfFragment } from "../../../src/base/names/subjects.js";
 import { type HorizonName, horizonNames, horizonSteps } from "../../../src/prediction/forecast/horizons.js";
@@ -73,9 +67,8 @@ export interface NodeForecasts {
     led: ReadonlyMap<NodeId, readonly FragmentId[]>,
     capacity: (node: NodeId) => number | undefined,
   ): Promise<Drawn>;
-  /** Total load of the last day, and its long-range forecast; undefined until a forecaster publishes them. */
+  /** Total load of the last day; undefined until a forecaster publishes it. */
   day(): DayNews | undefined;
-  total(): TotalNews | undefined;
   /** Upper bound on each fragment's peak in about the next 15 minutes: the sum of its groups' upper quantiles. */
   peaks(): ReadonlyMap<FragmentId, number>;
   series(fragment: FragmentId, horizon: HorizonName): readonly CachedForecast[];
@@ -90,7 +83,6 @@ export function createNodeForecasts(): NodeForecasts {
   const forecastCache = createForecastCache(limits.forecastsKnown);
   const slotMs: number[] = horizonNames.map(() => 0);
   let day: DayNews | undefined;
-  let total: TotalNews | undefined;
   let version = 0;
 
   function all(horizon: number): CachedForecast[] {
@@ -105,8 +97,7 @@ export function createNodeForecasts(): NodeForecasts {
       });
       forecastCache.sweep(nowMs, collectorTuning.staleSlots * Math.max(...slotMs));
       day = news.day ?? day;
-      total = news.total ?? total;
-      if (news.series.length > 0 || news.total !== undefined) version++;
+      if (news.series.length > 0) version++;
     },
     version: () => version,
     async draw(horizon, led, capacity) {
@@ -134,7 +125,6 @@ export function createNodeForecasts(): NodeForecasts {
       return { nodes: bands, all: drawn === 0 ? undefined : bandOf(all, (newest + 1) * stepMs, stepMs, limit) };
     },
     day: () => day,
-    total: () => total,
     peaks() {
       const peaks = new Map<FragmentId, number>();
       for (const { news } of all(0))

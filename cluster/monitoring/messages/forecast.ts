@@ -26,12 +26,9 @@ export function learningMs(matured: number, slotMs: number): number {
   return Math.max(0, slotsFor(defaultPolicy().leastMatured) - slotsFor(matured)) * slotMs;
 }
 
-/** Warm-up notice for the forecast of the total load; empty once that forecast is reliable. */
-export function learningText(
-  total: { readonly slotMs: number; readonly record: { readonly matured: number } } | undefined,
-): string {
-  if (total === undefined) return "The forecast of the next hours begins after the first hour of load.";
-  const leftMs = learningMs(total.record.matured, total.slotMs);
+/** Empty once the forecast is reliable. */
+export function learningText(matured: number, slotMs: number): string {
+  const leftMs = learningMs(matured, slotMs);
   return leftMs === 0 ? "" : `The forecast is still learning: it will be reliable in about ${formatDuration(leftMs)}.`;
 }
 

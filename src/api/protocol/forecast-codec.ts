@@ -12,10 +12,12 @@ import { quantileCount } from "../../prediction/forecast/quantiles.js";
 import type { TotalHistory } from "../../prediction/forecast/total-history.js";
 import { type LoadCurves, maxCurveParts, maxCurveSlots, maxCurves } from "../../prediction/load/curves.js";
 import { isGroup } from "../../prediction/load/group.js";
-import type { ForecasterAlive, ForecastNews, ForecastQuery, RecordNews, SeriesNews, TotalNews } from "./forecast.js";
+import type { ForecasterAlive, ForecastNews, ForecastQuery, RecordNews, SeriesNews } from "./forecast.js";
 
-export function encodeNews({ total, day, curves, ...news }: ForecastNews): unknown {
-  const history = total?.history ?? news.totalHistory;
+/** Release 0.4 also sends other guesses, which do not prevent a scale-in. */
+const specialDayGuess = "specialDay";
+
+export function encodeNews({ totalHistory: history, day, curves, ...news }: ForecastNews): unknown {
   const daysAhead = news.series.flatMap(({ dayAhead }, series) =>
     dayAhead === undefined ? [] : [dayAheadNews.cells({ ...dayAhead, series, loads: bytesOf(dayAhead.loads) })],
   );
@@ -23,20 +25,13 @@ export function encodeNews({ total, day, curves, ...news }: ForecastNews): unkno
     ...news,
     series: news.series.map(seriesWire),
     ...(daysAhead.length > 0 && { daysAhead }),
-    ...(total === undefined ? {} : { total: totalWire(total) }),
-    // Earlier versions reject a longer list for the total.
-    ...(total?.guess === undefined ? {} : { totalGuess: total.guess }),
-    ...(total?.peak === undefined ? {} : { totalPeak: total.peak }),
+    ...(history?.isGuess === true && { totalGuess: specialDayGuess }),
     ...(history === undefined ? {} : { totalHistory: historyWire(history) }),
     ...(day === undefined
       ? {}
       : { day: dayNews.cells({ ...day, loads: bytesOf(day.loads), nodes: bytesOf(day.nodes) }) }),
     ...(curves === undefined ? {} : { curves: curvesWire(curves) }),
   };
-}
-
-function totalWire(total: TotalNews): unknown {
-  return totalNews.cells({ ...total, steps: bytesOf(total.steps), record: recordWire(total.record) });
 }
 
 function historyWire({ slotMs, first, loads, nodes, usual, expected }: TotalHistory): unknown {
@@ -126,7 +121,6 @@ const seriesNews = listed({
   record: recordNews.schema,
   profiles: z.array(profileNews.schema).max(64),
 });
-const totalNews = listed({ slotMs: z.number().positive(), origin: count, steps: row, record: recordNews.schema });
 const dayNews = listed({ slotMs: z.number().positive(), first: count, loads: floats, nodes: floats });
 /** NaN marks a missing value. */
 const rates = floats.refine((given) => !given.some((value) => value < 0 || value === Number.POSITIVE_INFINITY));
@@ -178,9 +172,7 @@ const newsSchema = z
     models: z.array(z.string().max(64)).max(64),
     series: z.array(seriesNews.schema).max(1024),
     daysAhead: z.array(dayAheadNews.schema).max(1024).optional(),
-    total: totalNews.schema.optional(),
     totalGuess: word.optional(),
-    totalPeak: z.number().min(0).optional(),
     totalHistory: historySchema.optional(),
     day: dayNews.schema.optional(),
     curves: curvesSchema.optional(),
@@ -189,16 +181,9 @@ const newsSchema = z
     const days = new Map(daysAhead.map(({ series, ...dayAhead }) => [series, dayAhead]));
     return { ...news, series: news.series.map((one, at) => (days.has(at) ? { ...one, dayAhead: days.get(at) } : one)) };
   })
-  .transform(({ totalGuess: guess, totalPeak: peak, totalHistory: history, ...news }) => {
-    const added = {
-      ...(guess === undefined ? {} : { guess }),
-      ...(peak === undefined ? {} : { peak }),
-      ...(history && { history }),
-    };
-    return news.total === undefined
-      ? { ...news, ...(history && { totalHistory: history }) }
-      : { ...news, total: { ...news.total, ...added } };
-  });
+  .transform(({ totalGuess, totalHistory: history, ...news }) =>
+    history === undefined ? news : { ...news, totalHistory: { ...history, isGuess: totalGuess === specialDayGuess } },
+  );
 const aliveSchema = z.object({ id: name, incarnation: word, leaving: z.boolean() });
 const querySchema = z.object({
   table: name,

@@ -35,22 +35,6 @@ export interface SeriesNews {
 
 export type RecordNews = Omit<SeriesRecord, "duplicate">;
 
-/** The forecast of total load, used for autoscaling. */
-export interface TotalNews {
-  readonly slotMs: number;
-  /** The last slot observed. */
-  readonly origin: number;
-  /** Forecast peak queries per second within each step, laid out as [step × quantile]. */
-  readonly steps: Float32Array;
-  readonly record: RecordNews;
-  /** Why the forecast justifies no scale-in: `specialDay` or `gap`. Ignored by earlier versions. */
-  readonly guess?: string | undefined;
-  /** The highest load of the last `rememberedHorizons`, in queries per second. Ignored by earlier versions. */
-  readonly peak?: number | undefined;
-  /** Up to the latest slot of the long horizon, even if the forecast is older. Ignored by earlier versions. */
-  readonly history?: TotalHistory | undefined;
-}
-
 /** Total load and node count over the last day. */
 export interface DayNews {
   readonly slotMs: number;
@@ -91,9 +75,6 @@ export interface ForecastNews {
   readonly slotMs: readonly number[];
   readonly models: readonly string[];
   readonly series: readonly SeriesNews[];
-  /** Ignored by earlier versions. */
-  readonly total?: TotalNews | undefined;
-  /** The history of the total load while there is no `total` to carry it. */
   readonly totalHistory?: TotalHistory | undefined;
   readonly day?: DayNews | undefined;
   /** The history of the forecaster's series, sent occasionally. Ignored by earlier versions. */

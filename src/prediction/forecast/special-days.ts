@@ -130,6 +130,14 @@ export class SpecialDays {
     });
   }
 
+  /** Whether one of the `count` slots after `history` is in a special period of a kind that has not been observed. */
+  hasNewKind(history: History, count: number): boolean {
+    return Array.from({ length: count }, (_, step) => lastSlot(history) + 1 + step).some((slot) => {
+      const period = this.periodOf(slot);
+      return period !== undefined && !this.earlierAt(period, slot, 1).some(({ isOwn }) => isOwn);
+    });
+  }
+
   private usualLoad(learned: ValueAt, slot: number, fallback: number): number {
     return firstKnown(this.usualAt(learned, slot, 7), this.usualAt(learned, slot, 1), fallback);
   }

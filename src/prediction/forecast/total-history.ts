@@ -5,6 +5,7 @@ import { daySlots } from "./horizons.js";
 import { type CalendarGrid, SpecialDays } from "./special-days.js";
 
 export const totalHistorySlots = 28 * daySlots;
+const guessSlots = daySlots / 4;
 
 export interface TotalHistory {
   readonly slotMs: number;
@@ -18,6 +19,8 @@ export interface TotalHistory {
   readonly usual?: Float32Array | undefined;
   /** The load of the next `daySlots` slots where a calendar or a load profile changes it, and NaN elsewhere. */
   readonly expected?: Float32Array | undefined;
+  /** A special day of a new kind has begun, or will within `guessSlots`. */
+  readonly isGuess?: boolean | undefined;
 }
 
 /** Applies a calendar to consecutive slots of a load, starting at slot 0 of the grid. */
@@ -41,5 +44,10 @@ export class SpecialTotal {
   expected(): Float32Array | undefined {
     const expected = this.days.expectedLoads(this.history, daySlots);
     return expected.every(Number.isNaN) ? undefined : expected;
+  }
+
+  /** See `TotalHistory.isGuess`. */
+  isGuess(): boolean {
+    return this.days.hasNewKind(this.history, guessSlots);
   }
 }

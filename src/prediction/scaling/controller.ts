@@ -10,6 +10,7 @@ import type { KnownAhead, PlannedResize } from "./day-plan.js";
 import { LoadRegression } from "./regression.js";
 import { Replay, type Review } from "./replay.js";
 import { calmSlots, safeNodes } from "./safety.js";
+import { type TotalForecast, totalForecastOf } from "./total-forecast.js";
 
 export interface ClusterNow extends KnownAhead {
   /** The node count, including requested nodes and excluding leaving ones. */
@@ -58,6 +59,11 @@ export class ScalingController {
   /** Whether further calls of `decide` would continue a replay. */
   get isReplaying(): boolean {
     return this.successor !== undefined;
+  }
+
+  /** What the plans are made from. */
+  forecast(expected?: ArrayLike<number>): TotalForecast | undefined {
+    return totalForecastOf(this.regression, expected);
   }
 
   /** Takes the mean load of the next slot, or NaN for a gap. `usual` is the load without the effect of special days. */

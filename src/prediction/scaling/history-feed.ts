@@ -5,6 +5,7 @@
 import { daySlots } from "../forecast/horizons.js";
 import type { TotalHistory } from "../forecast/total-history.js";
 import { ScalingController } from "./controller.js";
+import type { TotalForecast } from "./total-forecast.js";
 
 const replayedPerCall = daySlots;
 /** More than is replayed, so that a replay never finishes on a part of the history. */
@@ -17,6 +18,7 @@ export class HistoryFeed {
   controller: ScalingController;
   private history: TotalHistory | undefined;
   private next = 0;
+  private latest: { readonly of: TotalHistory; readonly forecast: TotalForecast | undefined } | undefined;
 
   constructor(slotMs: number) {
     this.controller = new ScalingController(slotMs, replayedPerCall);
@@ -27,6 +29,14 @@ export class HistoryFeed {
     return (
       history === undefined || (history === this.history && this.next >= endOf(history) && !this.controller.isReplaying)
     );
+  }
+
+  /** Undefined until the controller has taken in the whole history. */
+  forecast(): TotalForecast | undefined {
+    const { history, controller } = this;
+    if (history === undefined || this.next < endOf(history)) return undefined;
+    if (this.latest?.of !== history) this.latest = { of: history, forecast: controller.forecast(history.expected) };
+    return this.latest.forecast;
   }
 
   take(history: TotalHistory | undefined): void {

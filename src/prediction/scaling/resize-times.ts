@@ -41,6 +41,11 @@ export class ResizeTimes {
   /** A resize has ended if nothing has moved for `calmMs`. */
   constructor(private readonly calmMs: number) {}
 
+  /** Of the resize that is being timed, if any. */
+  get direction(): "out" | "in" | undefined {
+    return this.running && ((this.nodes ?? 0) > this.running.from ? "out" : "in");
+  }
+
   observe(nowMs: number, { nodes, lagMs, isBusy, isNodeDown }: ResizeProgress): void {
     const from = this.nodes ?? nodes;
     this.nodes = nodes;

@@ -7,8 +7,6 @@ export const reactiveTarget = 0.7;
 export const evaluationsPerSlot = 6;
 /** Until it is measured, start-up time is a slot divided by this: two minutes by default. */
 export const startsPerSlot = 15;
-/** How long past peaks are remembered for leaders of release 0.3, in horizons: a week by default, to outlast quiet weekends. */
-export const rememberedHorizons = 28;
 
 /** The share of time that may be overloaded under the default policy. */
 export const defaultOverloadBudget = 0.001;

@@ -5,7 +5,9 @@ import { daySlots } from "../forecast/horizons.js";
 import type { TotalHistory } from "../forecast/total-history.js";
 import { nodesFor, resizeMs as resizeMsOf, type ScalingConditions } from "./conditions.js";
 import { resizeReason, type ScalingDecision } from "./controller.js";
+import { endOf } from "./history-feed.js";
 import type { Review } from "./replay.js";
+import { slotsPerStep, type TotalForecast } from "./total-forecast.js";
 import { cheapestFixed, type Usage } from "./usage.js";
 
 /** A decision of the controller and its basis. */
@@ -38,11 +40,12 @@ export interface SizingReport {
   readonly overloadBudget: number;
   readonly resizeMs: number;
   readonly schedule: readonly Resize[];
+  readonly forecast?: TotalForecast & { readonly atMs: number; readonly stepMs: number };
   readonly past?: Comparison & { readonly actual: Usage };
   readonly replay?: Comparison & { readonly scaled: Usage; readonly pays: boolean };
 }
 
-export function sizingReport(sizing: Sizing, history: TotalHistory): SizingReport {
+export function sizingReport(sizing: Sizing, history: TotalHistory, band?: TotalForecast): SizingReport {
   const { conditions, review, isActive } = sizing;
   const schedule = scheduleOf(sizing, history.slotMs);
   const past = pastWeek(history, conditions);
@@ -65,7 +68,9 @@ export function sizingReport(sizing: Sizing, history: TotalHistory): SizingRepor
       `Scaling ${replay.pays ? "pays" : "does not pay"} with resizes of ${formatDuration(resizeMs)} (${sizing.isResizeMeasured ? "measured" : "estimated"}). In a replay of ${period(replay.days)}, it used ${usageText(replay.scaled)}: ${difference(replay.scaled.nodeHours, replay.fixed.nodeHours)} than a fixed cluster of ${counted(replay.fixedNodes)}${saved}.`,
     );
   }
-  return { summary, isActive, overloadBudget, resizeMs, schedule, ...(past && { past }), ...(replay && { replay }) };
+  const forecast = band && { ...band, atMs: endOf(history) * history.slotMs, stepMs: slotsPerStep * history.slotMs };
+  const known = { ...(forecast && { forecast }), ...(past && { past }), ...(replay && { replay }) };
+  return { summary, isActive, overloadBudget, resizeMs, schedule, ...known };
 }
 
 export function scheduleOf({ atMs, present, decision, conditions }: Sizing, slotMs: number): Resize[] {

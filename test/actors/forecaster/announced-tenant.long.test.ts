@@ -169,7 +169,7 @@ describe("the forecast of a tenant", () => {
     it(`counts an announced ${what} once when it arrives, however it is spread over the pieces`, () => {
       const shop = new Shop("f1");
       let peak = 0;
-      shop.onNews = ({ total, totalHistory = total?.history }) => {
+      shop.onNews = ({ totalHistory }) => {
         peak = totalHistory?.expected?.[1] ?? peak;
       };
       shop.serve(60, 60);

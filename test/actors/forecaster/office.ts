@@ -1,12 +1,12 @@
 // Weeks of an office's load as stored samples, and the forecasts that a forecaster publishes from them.
 
 import assert from "node:assert/strict";
-import { accuracyProblem } from "../../../actors/leader/planner/load-forecast.js";
-import type { SeriesNews, TotalNews } from "../../../src/api/protocol/forecast.js";
-import { defaultPolicy } from "../../../src/base/config/policy.js";
+import type { SeriesNews } from "../../../src/api/protocol/forecast.js";
 import { seededRandom } from "../../../src/base/kernel/random.js";
 import { highIndex, lowIndex, medianIndex, quantileCount } from "../../../src/prediction/forecast/quantiles.js";
+import type { TotalHistory } from "../../../src/prediction/forecast/total-history.js";
 import { packSample } from "../../../src/prediction/load/sample.js";
+import { HistoryFeed } from "../../../src/prediction/scaling/history-feed.js";
 import { Ensemble } from "./ensemble.js";
 
 export const slotMs = 300_000;
@@ -21,7 +21,7 @@ export function officeLoad(atMs: number, isHoliday = false): number {
 }
 
 export class Office extends Ensemble {
-  total: TotalNews | undefined;
+  total: TotalHistory | undefined;
   series: SeriesNews | undefined;
   private readonly random = seededRandom(1);
 
@@ -31,8 +31,8 @@ export class Office extends Ensemble {
   ) {
     super(2, 10_000);
     this.skewMs = startMs - this.wallMs;
-    this.onNews = ({ total, series }) => {
-      this.total = total ?? this.total;
+    this.onNews = ({ totalHistory, series }) => {
+      this.total = totalHistory ?? this.total;
       this.series = series.find(({ horizon }) => horizon === 1) ?? this.series;
     };
   }
@@ -60,9 +60,11 @@ export class Office extends Ensemble {
     return this;
   }
 
-  allowsScaleIn(): boolean {
-    assert.ok(this.total !== undefined, "no forecast was published");
-    return this.total.guess === undefined && accuracyProblem(this.total.record, defaultPolicy()) === undefined;
+  /** What the leader expects of the total load in a half hour, counted from 1; NaN if it has no forecast. */
+  totalIn(step: number): number {
+    const feed = new HistoryFeed(slotMs);
+    for (let week = 0; week < 5; week++) feed.take(this.total);
+    return feed.forecast()?.middle[step - 1] ?? Number.NaN;
   }
 
   restart(): this {

@@ -21,8 +21,7 @@ describe("roll-ups at 30 nodes", function () {
       .restart()
       .runUntil(56, 6 + 1 / 12);
     // It is early on a Monday, and the samples cover only Sunday.
-    assertNear(stepOf(office.total, 12).median, 1000, 0.15);
-    assert.ok(office.allowsScaleIn());
+    assertNear(office.totalIn(12), 1000, 0.15);
     office.kill("f1");
     office.runUntil(56, 8).restart();
     assertNear(stepOf(office.series, 12).median, officeLoad(office.wallMs + hourMs - slotMs), 0.15);

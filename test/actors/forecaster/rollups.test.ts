@@ -67,7 +67,7 @@ describe("roll-ups of the load history", () => {
     office.append({ kind: "loadHistoryImported" });
     office.runUntil(1, 0.5);
     assert.ok((office.series?.record.observed ?? 0) > 100, `${office.series?.record.observed} slots observed`);
-    assert.ok((office.total?.history?.loads.length ?? 0) > 24 * 12);
+    assert.ok((office.total?.loads.length ?? 0) > 24 * 12);
   });
 
   it("are written once each, by several forecasters whose appends time out", () => {
@@ -113,13 +113,13 @@ describe("roll-ups of the load history", () => {
     const office = new Office(1, () => 100).runUntil(0, 2).begin("f1");
     office.skewMs += 365 * dayMs;
     office.runUntil(365, 4);
-    assert.ok(!office.allowsScaleIn());
+    assert.ok((office.total?.loads.filter(Number.isFinite).length ?? 0) <= 24, "the earlier load is a year old");
     office.skewMs -= 365 * dayMs;
     office.runUntil(0, 6.75);
     assert.ok(office.member("f1").logged.includes("clockSetBack"));
     assert.deepEqual(hoursOf(office).slice(-2), [4, 5]);
     assert.equal(office.series?.origin, Math.floor(office.wallMs / slotMs) - 1);
-    assertNear(stepOf(office.total, 1).median, 100, 0.2);
+    assertNear(office.total?.loads.at(-1) ?? 0, 100, 0.2);
     assert.equal(pastOf(rollupsOf(office), office.wallMs).total()?.first, startMs / slotMs);
   });
 

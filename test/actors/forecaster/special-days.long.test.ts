@@ -22,42 +22,23 @@ describe("a forecaster with a calendar", function () {
       .runUntil(24, 5.5)
       .restart()
       .runUntil(24, 6);
-    const noon = () => stepOf(office.total, 12);
-    assertNear(noon().median, 1000, 0.2);
+    const noon = (): number => office.total?.expected?.[6 * 12] ?? Number.NaN;
+    assertNear(office.totalIn(12), 1000, 0.2);
     setHolidays(office, [24]);
-    assert.equal(office.total?.guess, "specialDay");
-    assert.ok(noon().low < 150 && noon().high > 1000, JSON.stringify(noon()));
+    assert.equal(office.total?.isGuess, true);
+    assertNear(noon(), 1000, 0.2);
     setHolidays(office, [16, 24]);
-    assert.equal(office.total?.guess, undefined);
-    assertNear(noon().median, 155, 0.2);
+    assert.equal(office.total?.isGuess, false);
+    assertNear(noon(), 155, 0.2);
     office.append({ kind: "calendarChanged" });
     office.pass(10_000);
-    assertNear(noon().median, 1000, 0.2);
+    assert.deepEqual([noon(), office.total?.usual], [Number.NaN, undefined]);
     setHolidays(office, [16, 24]);
     for (const hour of [8, 8.25]) {
       office.runUntil(24, hour);
       assertNear(stepOf(office.series, 12).median, officeLoad(office.wallMs + hourMs, true), 0.2);
       assertNear(office.series?.recent.at(-1) ?? 0, officeLoad(office.wallMs, true), 0.15);
       office.restart();
-    }
-  });
-
-  it("reports the working week's peak on a Sunday, also after a restart", () => {
-    const office = new Office().runUntil(6, 19.5).restart().runUntil(6, 20);
-    assertNear(office.total?.peak ?? 0, 1000, 0.1);
-  });
-
-  it("marks the total as a guess after a long gap, but not after a short one", () => {
-    for (const [hours, guess] of [
-      [9, "gap"],
-      [1, undefined],
-    ] as const) {
-      const isDown = (atMs: number): boolean =>
-        atMs > startMs + 3 * dayMs && atMs < startMs + 3 * dayMs + hours * hourMs;
-      const office = new Office(1, (atMs) => (isDown(atMs) ? undefined : officeLoad(atMs)));
-      office.runUntil(3, 19.5).restart().runUntil(3, 20);
-      assert.ok(office.total !== undefined);
-      assert.equal(office.total.guess, guess);
     }
   });
 });

@@ -16,8 +16,8 @@ describe("a forecaster that falls behind", () => {
     const member = ensemble.member("f1");
     const said = (): string | undefined => staleText(member.ask().forecasters as readonly ForecasterInfo[]);
     let history: TotalHistory | undefined;
-    ensemble.onNews = ({ total, totalHistory }) => {
-      history = total?.history ?? totalHistory ?? history;
+    ensemble.onNews = ({ totalHistory }) => {
+      history = totalHistory ?? history;
     };
     ensemble.live(120, steady);
     assert.equal(said(), undefined);

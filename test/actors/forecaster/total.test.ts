@@ -1,29 +1,19 @@
-// Tests the forecast of the total load, which autoscaling uses.
+// Tests the history of the total load, which autoscaling uses.
 
 import assert from "node:assert/strict";
-import type { TotalNews } from "../../../src/api/protocol/forecast.js";
 import { decodeNews } from "../../../src/api/protocol/forecast-codec.js";
-import { decodePolicy, type Policy } from "../../../src/base/config/policy.js";
-import { quantileCount } from "../../../src/prediction/forecast/quantiles.js";
+import type { TotalHistory } from "../../../src/prediction/forecast/total-history.js";
 import { Ensemble } from "./ensemble.js";
 
-const median = 3;
-
-/** Slots of a minute: two of the long horizon's. */
-function policy(): Policy {
-  const decoded = decodePolicy({ scaling: { mostNodes: 6, horizonMs: 12 * 60_000 } });
-  assert.ok(decoded.ok);
-  return decoded.value;
-}
-
-type Heard = TotalNews & { readonly by: string };
+type Heard = TotalHistory & { readonly by: string };
 
 function listen(ensemble: Ensemble): Heard[] {
   const heard: Heard[] = [];
   const publish = ensemble.publish.bind(ensemble);
   ensemble.publish = (subject, body) => {
     const news = decodeNews(body);
-    if (news.ok && news.value.total !== undefined) heard.push({ ...news.value.total, by: news.value.forecaster.id });
+    if (news.ok && news.value.totalHistory !== undefined)
+      heard.push({ ...news.value.totalHistory, by: news.value.forecaster.id });
     publish(subject, body);
   };
   return heard;
@@ -36,25 +26,19 @@ const waves = (second: number): Record<string, number> => {
 };
 
 describe("the total of all series", () => {
-  it("is the peak of each slot, published by one forecaster at the policy's step length", () => {
+  it("is published by one forecaster", () => {
     const ensemble = new Ensemble().begin("f1", "f2");
     const heard = listen(ensemble);
     ensemble.live(380, () => ({ "0/shop": 60, "16/shop": 40 }));
-    assert.deepEqual([...new Set(heard.map(({ slotMs }) => slotMs))], [180_000]);
-    ensemble.append({ kind: "policyChanged", policy: policy(), by: "ada", atMs: 1 });
-    ensemble.live(190, () => ({ "0/shop": 60, "16/shop": 40 }));
-    const last = heard.at(-1);
-    assert.ok(last !== undefined && last.slotMs === 60_000);
-    assert.ok(Math.abs((last.steps[median] ?? 0) - 100) < 5, `${last.steps[median]}`);
+    assert.equal(heard.at(-1)?.loads.at(-1), 100);
     assert.equal(new Set(heard.map(({ by }) => by)).size, 1, "by one of them");
   });
 
   it("carries the history up to the latest slot, and the load that profiles announce", () => {
     const ensemble = new Ensemble().begin("f1");
     const heard = listen(ensemble);
-    ensemble.append({ kind: "policyChanged", policy: policy(), by: "ada", atMs: 1 });
     ensemble.live(200, () => ({ "0/shop": 100 }));
-    const before = heard.at(-1)?.history;
+    const before = heard.at(-1);
     assert.ok(before !== undefined);
     assert.deepEqual([before.slotMs, before.loads.at(-1), before.expected], [30_000, 100, undefined]);
     assert.ok((before.nodes.at(-1) ?? 0) >= 1);
@@ -63,23 +47,9 @@ describe("the total of all series", () => {
     const profile = { name: "report", group: "office", targets, rates: { get: 400 }, factor: 0, ...hourly };
     ensemble.append({ kind: "profilePut", profile });
     ensemble.live(30, () => ({ "0/shop": 100 }));
-    const after = heard.at(-1)?.history;
+    const after = heard.at(-1);
     assert.equal(after?.loads.length, before.loads.length + 1);
     assert.deepEqual(new Set(after.expected), new Set([Number.NaN, 500]));
-  });
-
-  it("has its history published before the first fit", () => {
-    const ensemble = new Ensemble().begin("f1");
-    const heard = listen(ensemble);
-    const publish = ensemble.publish;
-    let load: number | undefined;
-    ensemble.publish = (subject, body) => {
-      const news = decodeNews(body);
-      if (news.ok) load = news.value.totalHistory?.loads.at(-1) ?? load;
-      publish(subject, body);
-    };
-    ensemble.live(80, () => ({ "0/shop": 100 }));
-    assert.deepEqual([load, heard], [100, []]);
   });
 
   it("reads its history again if a stream stalled", () => {
@@ -95,16 +65,13 @@ describe("the total of all series", () => {
 
   it("recovers its history after a restart", () => {
     const ensemble = new Ensemble();
-    ensemble.append({ kind: "policyChanged", policy: policy(), by: "ada", atMs: 1 });
     ensemble.live(6000, waves);
     const heard = listen(ensemble);
     ensemble.begin("f1");
     ensemble.live(40, waves);
     const last = heard.at(-1);
-    assert.ok(last !== undefined, "the forecast is published promptly");
-    assert.ok(last.record.matured > 100, `${last.record.matured} forecasts were judged`);
-    const medians = Array.from({ length: 12 }, (_, step) => last.steps[step * quantileCount + median] ?? 0);
-    const [low, high] = [Math.min(...medians), Math.max(...medians)];
-    assert.ok(low < 80 && high > 200, `${medians.map(Math.round)}`);
+    assert.ok(last !== undefined, "the history is published promptly");
+    const loads = last.loads.filter(Number.isFinite);
+    assert.ok(loads.length >= 199 && Math.min(...loads) < 80 && Math.max(...loads) > 200, `${loads.map(Math.round)}`);
   });
 });

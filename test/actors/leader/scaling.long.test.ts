@@ -5,10 +5,8 @@ import type { PlanInfo } from "../../../cluster/client/index.js";
 import { quietForecaster } from "../../../src/api/protocol/forecast.js";
 import { encodeNews } from "../../../src/api/protocol/forecast-codec.js";
 import { subjects } from "../../../src/base/names/subjects.js";
-import { daySlots, horizonSteps } from "../../../src/prediction/forecast/horizons.js";
-import { quantileCount } from "../../../src/prediction/forecast/quantiles.js";
+import { daySlots } from "../../../src/prediction/forecast/horizons.js";
 import { saturated } from "../../src/control/health/nodes.js";
-import { goodRecord } from "../../src/prediction/forecast/records.js";
 import { createTable, Sim } from "./world.js";
 
 const slotMs = 2000;
@@ -46,22 +44,13 @@ function cluster(nodes: number, copies = 2, nameOf = (at: number): string => `n$
   /** Publishes a history. `load` takes the slot since the start of the test. */
   const say = (
     load: (slot: number) => number,
-    { ageSlots = 0, days = 3.25, announced = Number.NaN, guess = "", slotsPerStep = 1 } = {},
+    { ageSlots = 0, days = 3.25, announced = Number.NaN, from = 0, isGuess = false } = {},
   ): void => {
     const [first, end] = [firstSlot - days * daySlots, slotNow() - ageSlots];
     const loads = Float32Array.from({ length: end - first }, (_, at) => load(first + at - firstSlot));
-    const expected = new Float32Array(daySlots).fill(announced);
-    const history = { slotMs, first, loads, nodes: loads.map(() => nodes), expected };
-    const steps = new Float32Array(horizonSteps * quantileCount);
-    const total = {
-      slotMs: slotMs * slotsPerStep,
-      origin: end - 1,
-      steps,
-      record: goodRecord,
-      history,
-      ...(guess && { guess }),
-    };
-    const news = { forecaster, slotMs: [1000, 5000], models: [], series: [], total };
+    const expected = new Float32Array(daySlots).fill(Number.NaN).fill(announced, from);
+    const totalHistory = { slotMs, first, loads, nodes: loads.map(() => nodes), expected, isGuess };
+    const news = { forecaster, slotMs: [1000, 5000], models: [], series: [], totalHistory };
     sim.request(subjects.forecasts, encodeNews(news), () => undefined);
   };
   const told = (): Told => {
@@ -78,8 +67,12 @@ function cluster(nodes: number, copies = 2, nameOf = (at: number): string => `n$
       sim.pass(slotMs);
     }
   };
-  const follow = (leastNodes: number, mostNodes: number) =>
-    sim.admin({ kind: "setPolicy", change: { scaling: { leastNodes, mostNodes, horizonMs: 12 * slotMs } }, by: "ada" });
+  const follow = (leastNodes: number, mostNodes: number, slotsPerStep = 1) =>
+    sim.admin({
+      kind: "setPolicy",
+      change: { scaling: { leastNodes, mostNodes, horizonMs: 12 * slotsPerStep * slotMs } },
+      by: "ada",
+    });
   return { sim, start, ask, say, told, live, follow };
 }
 
@@ -96,6 +89,50 @@ describe("the leader's autoscaling", () => {
     live(4, 100, 330);
     assert.ok([...(sim.view().held.get("n4") ?? [])].length > 0, "it has its part of the data");
     assert.doesNotMatch(told().text, /starting/);
+  });
+
+  it("has the nodes for announced load when the planner begins to lay it out", () => {
+    const wanted = [100, 5].map((horizonSlots) => {
+      const { sim, ask, say, told, follow } = cluster(2);
+      follow(2, 6);
+      sim.admin({ kind: "setPolicy", change: { horizonMs: horizonSlots * slotMs }, by: "ada" });
+      ask(100);
+      for (let slot = 0; slot < 12; slot++) {
+        say((at) => daily(at - 220), { announced: slot < 8 ? Number.NaN : 330, from: 130 });
+        sim.pass(slotMs);
+      }
+      return told().nodes;
+    });
+    assert.deepEqual([(wanted[0] ?? 0) >= 4, wanted[1]], [true, 2]);
+  });
+
+  it("reports the forecast that it plans with", () => {
+    const { sim, ask, say, follow } = cluster(2);
+    follow(2, 6);
+    ask(100);
+    for (let slot = 0; slot < 8; slot++) {
+      say(daily);
+      sim.pass(slotMs);
+    }
+    const answer = sim.admin({ kind: "showPlan" });
+    const { forecast, schedule } = ("done" in answer && (answer.plan as unknown as PlanInfo).sizing) || assert.fail();
+    const { atMs, stepMs, middle } = forecast ?? assert.fail("no forecast");
+    const peakMs = atMs + stepMs * middle.findIndex((load) => load > 250);
+    assert.deepEqual([stepMs, middle.length, Math.round(middle[20] ?? 0)], [6 * slotMs, 48, 100]);
+    assert.ok(Math.abs(peakMs - (schedule[0]?.atMs ?? 0)) < 3 * stepMs, JSON.stringify([peakMs, schedule]));
+  });
+
+  it("adds no nodes because a drain has lowered the nodes' estimates", () => {
+    const { sim, told, say, live, follow } = cluster(4);
+    follow(2, 6);
+    for (let slot = 0; slot < 20 && sim.view().scaling?.nodes !== 2; slot++) live(1, 120, 120);
+    assert.equal(told().nodes, 2);
+    for (const node of sim.nodes.values()) node.power = { qps: 30, capacityQps: 20, basis: "configured" };
+    say(() => 50, { announced: 120 });
+    sim.pass(1500);
+    assert.equal(told().nodes, 2, told().text);
+    sim.pass(30_000);
+    assert.ok(told().nodes > 2, "afterwards the estimates count");
   });
 
   it("requests the nodes that it had planned, although another bottleneck saturates the cluster", () => {
@@ -162,7 +199,7 @@ describe("the leader's autoscaling", () => {
     assert.equal(told().nodes, 4);
     const wrongs = [
       [() => say(() => 50, { ageSlots: 30 }), /history ended/],
-      [() => say(() => 50, { guess: "specialDay" }), /special day/],
+      [() => say(() => 50, { isGuess: true }), /special day/],
       [() => say(() => 50, { ageSlots: -30 }), /clocks differ/],
       [() => say(() => Number.NaN), /too short/],
       [() => say(() => 1e20), /too short/],
@@ -187,12 +224,12 @@ describe("the leader's autoscaling", () => {
       const pass = (ms: number, report: () => void): void => {
         for (let passed = 0; passed < ms; passed += 500) {
           report();
-          say(() => 50, { slotsPerStep: 6 });
+          say(() => 50);
           sim.pass(500);
         }
       };
       sim.startMember("c2");
-      follow(4, 6);
+      follow(4, 6, 6);
       pass(10_000, () => ask(50));
       if (cause === "election") {
         sim.kill("c1");
@@ -204,7 +241,7 @@ describe("the leader's autoscaling", () => {
             else node.power = { ...saturated(node.id, { bottleneck: "nats" }), qps: 12 };
         });
       for (const node of sim.nodes.values()) node.signals = { intervalMs: 1000 };
-      follow(2, 6);
+      follow(2, 6, 6);
       pass(5 * slotMs, () => ask(50));
       assert.equal(told().nodes, 4);
       assert.match(told().text, cause === "election" ? /leader changed recently/ : /saturated recently/);
@@ -222,7 +259,7 @@ describe("the leader's autoscaling", () => {
     assert.match(told().text, /did not join.* scale command/);
   });
 
-  for (const change of [{ mode: "shadow", scaling: { mostNodes: 6 } }, {}])
+  for (const change of [{ mode: "shadow", scaling: { mostNodes: 6, horizonMs: 12 * slotMs } }, {}])
     it(`only reports its plan and the saving under the policy ${JSON.stringify(change)}`, () => {
       const { sim, ask, say } = cluster(5);
       assert.ok("done" in sim.admin({ kind: "setPolicy", change, by: "ada" }));

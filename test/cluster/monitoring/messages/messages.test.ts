@@ -114,8 +114,8 @@ describe("forecast messages", () => {
     assert.match(what, /peak.* 14:11Z.* 160/);
     assert.match(trust, /reliable in about 8 min/);
     assert.equal(learningMs(48, minute), 0);
-    assert.match(learningText(undefined), /begins after/);
-    assert.equal(learningText({ slotMs: minute, record: { matured: 99 } }), "");
+    assert.match(learningText(3, minute), /still learning/);
+    assert.equal(learningText(99, minute), "");
   });
 });
 

@@ -5,7 +5,6 @@ import { seededRandom } from "../../../../src/base/kernel/random.js";
 import { dateText, dayMs, timeZoneNamed } from "../../../../src/base/text/time-zone.js";
 import { calendarOf, type SpecialDay } from "../../../../src/prediction/calendar/days.js";
 import { CalendarIndex } from "../../../../src/prediction/forecast/calendar.js";
-import { dependsOnGap } from "../../../../src/prediction/forecast/gaps.js";
 import { highIndex, lowIndex, medianIndex, quantileCount } from "../../../../src/prediction/forecast/quantiles.js";
 import { rebuildSeries } from "../../../../src/prediction/forecast/rebuild.js";
 import { forecast, isRefitDue, observe, refit } from "../../../../src/prediction/forecast/series.js";
@@ -73,7 +72,7 @@ export class Hourly {
     }
     const predicted = forecast(series);
     const isUnknownDay = special?.correct(series.history, predicted) ?? false;
-    return { ...predicted, guess: isUnknownDay ? "specialDay" : dependsOnGap(series) ? "gap" : undefined };
+    return { ...predicted, guess: isUnknownDay ? "specialDay" : undefined };
   }
 
   /** The forecast for 13:00, made at `hour`. */
