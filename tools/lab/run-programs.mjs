@@ -13,6 +13,7 @@ export const programs = {
     backtests: lab("bench/backtests", "backtests of several traces, in one table"),
     forecast: lab("bench/forecast", "forecast accuracy on recorded traces"),
     large: lab("bench/large", "a table that is much larger than memory, beside PostgreSQL and MongoDB"),
+    "total-forecast": lab("bench/total-forecast", "accuracy of the forecast that the node count is planned with"),
     "node-counts": lab("bench/node-counts", "predictive scaling and its rivals on a folder of traces"),
     peers: lab("bench/peers", "comparison with PostgreSQL, MongoDB, etcd, JetStream KV and earlier commits"),
     record: lab("bench/record", "runs a benchmark or check, and saves its tables"),
