@@ -133,9 +133,11 @@ function fillMs({ nodes, before, policy }: Inputs, moves: ClusterView["pastMoves
   return measuredFillTime(moves, sum("copies"), sum("bytes"), before.nodes + 1, policy).moveMs;
 }
 
-function holdReason({ state, view, before, policy, context }: Inputs): string | undefined {
+function holdReason({ state, view, nodes, before, policy, context }: Inputs): string | undefined {
   const { history } = state.scaling;
   if (before.awaitedMs > 0) return "requested nodes have not joined";
+  const down = nodes.find((node) => node.state !== "up" && node.copies > 0);
+  if (down !== undefined) return `${down.id} is down`;
   if (history === undefined) return "there is no load history";
   const age = context.wallMs / history.slotMs - endOf(history);
   if (age > policy.staleSlots + 1) return `the load history ended ${formatDuration(age * history.slotMs)} ago`;

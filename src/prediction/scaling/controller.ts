@@ -1,7 +1,8 @@
 // Chooses the node count from the history of the total load. The leader and the backtest run this same code.
 // - It follows the day's plan only while a replay of the history shows that scaling pays within the overload
 //   budget. Otherwise it holds the smallest fixed size that meets that budget.
-// - No node is removed on a history that is too short or has gaps, during a planned resize, or soon after an overload.
+// - No node is removed on a history that is too short or has gaps, during a planned resize, soon after an overload, or
+//   while a sudden rise that was forecast may still come.
 // - The safety rule and the storage floor apply in every case, and the result is within the bounds.
 
 import { daySlots } from "../forecast/horizons.js";
@@ -38,6 +39,8 @@ const capacityDrift = 1.25;
 const durationDrift = 1.5;
 /** The share of the last day that may be missing. */
 const maxGapShare = 0.25;
+/** A rise is sudden if it multiplies the load by `factor` within `slots`. It is awaited for an hour after those. */
+const suddenRise = { slots: 3, factor: 1.5, minNodes: 2, awaitedSlots: 15 };
 
 export class ScalingController {
   private readonly regression = new LoadRegression();
@@ -45,6 +48,7 @@ export class ScalingController {
   /** A replay under new conditions, which takes over when it reaches the present. */
   private successor: Replay | undefined;
   private calmAt = 0;
+  private riseAwaitedUntil = 0;
 
   /** `replaySlots` limits the history that one call replays, so that it returns quickly. */
   constructor(
@@ -78,6 +82,7 @@ export class ScalingController {
     const present = withinBounds(conditions, now.present);
     const needed = nodesFor(conditions, load);
     if (needed > serving) this.calmAt = length + calmSlots;
+    if (this.hasMissedRise(conditions)) this.riseAwaitedUntil = length + suddenRise.awaitedSlots;
     let decision = this.planned(conditions, { ...now, present });
     const atLeast = (nodes: number, why: string): void => {
       const wanted = withinBounds(conditions, nodes);
@@ -153,11 +158,22 @@ export class ScalingController {
     return { wanted: first.nodes, why: resizeReason(first, conditions), plan };
   }
 
+  /** A scheduled job that has not begun may only be late. */
+  private hasMissedRise({ nodeLoad }: ScalingConditions): boolean {
+    const { regression } = this;
+    if (this.review?.pays !== true) return false;
+    const origin = regression.length - 1 - suddenRise.slots;
+    const [before, forecast] = [regression.loads.at(origin), regression.predict(origin, suddenRise.slots) ** 2];
+    const isSudden = forecast > Math.max(suddenRise.factor * before, before + suddenRise.minNodes * nodeLoad);
+    return isSudden && regression.loads.at(regression.length - 1) < before + (forecast - before) / 4;
+  }
+
   private holdReason({ hold, isResizing, present, serving = present }: ClusterNow): string | undefined {
     const { length, loads } = this.regression;
     if (hold !== undefined) return hold;
     if (this.review?.pays === true && (isResizing === true || serving < present)) return "a resize is in progress";
     if (length < this.calmAt) return "the cluster was overloaded recently";
+    if (length < this.riseAwaitedUntil) return "a rise in load that was forecast has not come yet";
     const known = loads.sorted(length - daySlots, length).length;
     return Number.isNaN(loads.at(length - 1)) || known < (1 - maxGapShare) * daySlots
       ? "the load history has a gap"

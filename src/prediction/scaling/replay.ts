@@ -5,10 +5,10 @@ import { daySlots } from "../forecast/horizons.js";
 import { nodesFor, resizeSlots, type ScalingConditions, withinBounds } from "./conditions.js";
 import { DayPlanner } from "./day-plan.js";
 import { ForecastErrors } from "./forecast-errors.js";
+import { ModelledCluster } from "./modelled-cluster.js";
 import type { LoadRegression } from "./regression.js";
-import { calmSlots, safeNodes } from "./safety.js";
 import { SlotRing } from "./slot-ring.js";
-import { cheapestFixed, keepsBudget, minSaving, type Usage } from "./usage.js";
+import { budgetTolerance, cheapestFixed, minSaving, type Usage } from "./usage.js";
 
 export interface Review {
   /** Scaling would have saved enough, and kept the overload budget. */
@@ -27,6 +27,11 @@ const reviewEverySlots = 36;
 const reviewedSlots = 14 * daySlots;
 /** Using up the overload budget costs as much as this share of a cluster sized for the peak. */
 const budgetCost = 0.3;
+/**
+ * Beyond the budget, scaling must prevent this many overloads of the fixed size for each that it adds. On a bursty load,
+ * a narrow win in the past is as likely as not a loss in the future.
+ */
+const preventedPerAdded = 2;
 /** Bounds the price of bursts that no headroom would absorb. */
 const maxCorrection = 30;
 /** Whatever the budget, a certain overload costs more than the nodes that prevent it. */
@@ -45,13 +50,9 @@ export class Replay {
   private readonly needed = new SlotRing();
   private readonly paid = new SlotRing();
   private readonly overloaded = new SlotRing();
-  /** 1 if the size to hold was overloaded. */
-  private readonly beyondHeld = new SlotRing();
-  /** The model is resized from one count to the other until `readyAt`. */
-  private from = 0;
-  private to = 0;
-  private readyAt = 0;
-  private calmAt = 0;
+  /** 1 if a cluster that holds the fixed size was overloaded. */
+  private readonly heldOverloaded = new SlotRing();
+  private clusters: Readonly<Record<"scaled" | "held", ModelledCluster>> | undefined;
   /** A real cluster follows the load during a gap in the history, so the model gets time to catch up. */
   private scoredFrom = 0;
   private peakLoad = 0;
@@ -90,51 +91,57 @@ export class Replay {
       this.errors.learn(slot);
       this.peakLoad = Math.max(load || 0, this.peakLoad * (1 - 1 / (7 * daySlots)));
       if (!this.errors.isReady) continue;
-      if (this.to === 0) this.to = withinBounds(conditions, nodesFor(conditions, this.peakLoad));
-      this.score(conditions, slot, load);
-      if (!Number.isNaN(load)) this.resize(conditions, slot, load);
+      const heldNodes = this.review?.heldNodes ?? withinBounds(conditions, nodesFor(conditions, this.peakLoad));
+      this.clusters ??= {
+        scaled: new ModelledCluster(this.slotMs, heldNodes),
+        held: new ModelledCluster(this.slotMs, heldNodes),
+      };
+      const { scaled, held } = this.clusters;
+      this.score(conditions, slot, load, scaled, held);
+      if (!Number.isNaN(load)) {
+        scaled.resize(conditions, slot, load, (present) => this.planned(conditions, slot, present, heldNodes));
+        held.resize(conditions, slot, load, () => heldNodes);
+      }
       if (slot % reviewEverySlots === 0) this.review = this.reviewed(conditions, slot + 1);
     }
   }
 
-  private score(conditions: ScalingConditions, slot: number, load: number): void {
-    if (slot >= this.readyAt) this.from = this.to;
-    const { from, to } = this;
-    const capacity = from === to ? to : Math.min(from, to) * (1 - conditions.copyShare);
+  private score(
+    conditions: ScalingConditions,
+    slot: number,
+    load: number,
+    scaled: ModelledCluster,
+    held: ModelledCluster,
+  ): void {
     if (Number.isNaN(load)) this.scoredFrom = slot + 2 * this.errors.lead + 1;
-    const overloaded = Number(slot >= this.scoredFrom && load > capacity * conditions.nodeLoad);
+    const scoredLoad = slot >= this.scoredFrom ? load : 0;
+    const overloaded = Number(scaled.serve(conditions, slot, scoredLoad));
     this.needed.set(slot, nodesFor(conditions, load));
-    this.paid.set(slot, Math.max(from, to));
+    this.paid.set(slot, scaled.paidNodes);
     this.overloaded.set(slot, overloaded);
-    const isBeyondHeld = this.needed.at(slot) > (this.review?.heldNodes ?? conditions.most);
-    this.beyondHeld.set(slot, Number(isBeyondHeld));
+    this.heldOverloaded.set(slot, Number(held.serve(conditions, slot, scoredLoad)));
     // No price would prevent a burst beyond the fixed size, because the planner keeps no reserve above that.
+    const isBeyondHeld = this.needed.at(slot) > (this.review?.heldNodes ?? conditions.most);
     if (!isBeyondHeld) this.recentOverload += (overloaded - this.recentOverload) / (7 * daySlots);
-    if (overloaded > 0) this.calmAt = slot + calmSlots;
   }
 
-  private resize(conditions: ScalingConditions, origin: number, load: number): void {
-    if (origin + 1 < this.readyAt) return;
-    const present = withinBounds(conditions, this.to);
-    const heldNodes = this.review?.heldNodes ?? nodesFor(conditions, this.peakLoad);
+  private planned(conditions: ScalingConditions, origin: number, present: number, heldNodes: number): number {
     const [first] = this.nearPlanner.plan({ conditions, origin, present, heldNodes, price: this.price(conditions) });
-    const planned = first?.inSlots === 0 ? first.nodes : present;
-    const safe = safeNodes(nodesFor(conditions, load), present);
-    this.from = present;
-    this.to = withinBounds(conditions, Math.max(planned, safe, origin < this.calmAt ? present : 0));
-    if (this.to !== present) this.readyAt = origin + 1 + resizeSlots(conditions, this.slotMs, present, this.to);
+    return first?.inSlots === 0 ? first.nodes : present;
   }
 
   private reviewed(conditions: ScalingConditions, end: number): Review | undefined {
     const first = Math.max(0, end - reviewedSlots);
     const needed = this.needed.sorted(first, end);
     if (needed.length < daySlots) return undefined;
-    let [paid, overloaded, beyondHeld] = [0, 0, 0];
+    let [paid, overloaded, added, prevented] = [0, 0, 0, 0];
     for (let slot = first; slot < end; slot++) {
       if (Number.isNaN(this.needed.at(slot))) continue;
       paid += this.paid.at(slot);
       overloaded += this.overloaded.at(slot);
-      beyondHeld += this.beyondHeld.at(slot);
+      const change = this.overloaded.at(slot) - this.heldOverloaded.at(slot);
+      added += Number(change > 0);
+      prevented += Number(change < 0);
     }
     const scaled = { nodeHours: (paid * this.slotMs) / 3_600_000, overloadShare: overloaded / needed.length };
     const fixed = cheapestFixed(needed, scaled.overloadShare, conditions, this.slotMs);
@@ -144,7 +151,8 @@ export class Replay {
     ];
     const heldNodes = Math.max(...this.sizes);
     const saving = 1 - paid / needed.length / Math.max(heldNodes, fixed.nodes);
-    const isKept = keepsBudget(scaled.overloadShare, beyondHeld / needed.length, conditions.overloadBudget);
+    const isKept =
+      scaled.overloadShare <= budgetTolerance * conditions.overloadBudget || prevented >= preventedPerAdded * added;
     // Scaling that has begun continues for as long as it saves anything.
     const saves = saving > (this.review?.pays === true ? 0 : minSaving);
     return {
@@ -159,10 +167,12 @@ export class Replay {
 }
 
 // The size at which a cluster is held while scaling does not pay: the smallest that met the overload budget in the last
-// two weeks. Up to an hour of the worst day is disregarded, since one incident says little about the coming weeks.
+// two weeks. The weight of an overload halves in a week, so the size follows a load that grows or shrinks. Up to an hour
+// of the worst day is disregarded, since one incident says little about the coming weeks.
 
 const rememberedSlots = 14 * daySlots;
 const incidentSlots = 12;
+const slotWeight = 0.5 ** (1 / (7 * daySlots));
 
 /** Uses the loads before slot `end`. */
 function fixedSize(loads: SlotRing, end: number, conditions: ScalingConditions): number {
@@ -176,14 +186,16 @@ function fixedSize(loads: SlotRing, end: number, conditions: ScalingConditions):
 }
 
 function overloadShare(loads: SlotRing, end: number, capacity: number): number {
-  let [known, overloaded, today, worstDay] = [0, 0, 0, 0];
-  for (let slot = Math.max(0, end - rememberedSlots); slot < end; slot++) {
+  let [known, overloaded, today, worstDay, weight] = [0, 0, 0, 0, 1];
+  for (let slot = end - 1; slot >= Math.max(0, end - rememberedSlots); slot--, weight *= slotWeight) {
     const load = loads.at(slot);
+    if (load >= 0) known += weight;
+    if (load > capacity) {
+      overloaded += weight;
+      today += weight;
+      worstDay = Math.max(worstDay, today);
+    }
     if (slot % daySlots === 0) today = 0;
-    if (load >= 0) known++;
-    if (!(load > capacity)) continue;
-    overloaded++;
-    worstDay = Math.max(worstDay, ++today);
   }
   return (overloaded - Math.min(incidentSlots, worstDay)) / Math.max(1, known);
 }

@@ -98,7 +98,7 @@ describe("the leader's autoscaling", () => {
       sim.admin({ kind: "setPolicy", change: { horizonMs: horizonSlots * slotMs }, by: "ada" });
       ask(100);
       for (let slot = 0; slot < 12; slot++) {
-        say((at) => daily(at - 220), { announced: slot < 8 ? Number.NaN : 330, from: 130 });
+        say((at) => daily(at - 220), { announced: slot < 8 ? Number.NaN : 330, from: 100 });
         sim.pass(slotMs);
       }
       return told().nodes;
@@ -248,6 +248,19 @@ describe("the leader's autoscaling", () => {
       pass(6 * slotMs, () => ask(50));
       assert.equal(told().nodes, 2, told().text);
     }
+  });
+
+  it("removes no node while another is down, and says so", () => {
+    const { sim, told, say, live, follow } = cluster(4, 3);
+    follow(3, 6);
+    live(10, 50, 330);
+    const node = sim.nodes.get("n1") ?? assert.fail();
+    node.alive = false;
+    sim.hostDied(node.id, node.incarnation);
+    say(() => 50);
+    sim.pass(slotMs);
+    assert.equal(told().nodes, 4);
+    assert.match(told().text, /n1 is down/);
   });
 
   it("removes no node while the scale command has not delivered", () => {

@@ -31,6 +31,41 @@ describe("the scaling controller", () => {
     assert.deepEqual(cluster.run(1).overloaded, []);
   });
 
+  describe("with a daily job of an hour", () => {
+    const [usual, today] = [156, 7 * daySlots];
+    const withJob = (start: number) =>
+      new ScaledCluster(
+        noisy((slot) => {
+          const since = slot < today ? (slot % daySlots) - usual : slot - today - start;
+          return since >= 0 && since < 12 ? 11 : 3.5;
+        }, 0.02),
+        7,
+        { moveMs: 900_000 },
+      );
+
+    it("keeps the nodes if the job is an hour late", () => {
+      assert.deepEqual(withJob(usual + 12).run(1).overloaded, []);
+    });
+
+    it("says that it waits if the job does not come, and removes the nodes later", () => {
+      const cluster = withJob(daySlots);
+      cluster.run((usual + 14) / daySlots);
+      const { wanted, why } = cluster.decide();
+      assert.ok(wanted >= 11, `${wanted}`);
+      assert.match(why, /forecast has not come yet/);
+      cluster.run(0.125);
+      assert.ok(cluster.decide().wanted <= 7);
+    });
+
+    it("removes no node during a job that is an hour early", () => {
+      const { removed } = withJob(usual - 12).run(1);
+      assert.deepEqual(
+        removed.filter((slot) => slot >= today + usual - 12 && slot < today + usual),
+        [],
+      );
+    });
+  });
+
   it("holds the cheapest fixed size for noise, or if resizes are too slow, and says so", () => {
     for (const cluster of [
       new ScaledCluster(
@@ -57,6 +92,23 @@ describe("the scaling controller", () => {
     const { scaled, fixed } = cluster.controller.review ?? assert.fail();
     assert.ok(scaled.nodeHours < 0.95 * fixed.nodeHours && scaled.overloadShare > 0.002, JSON.stringify(scaled));
     assert.deepEqual([wanted, /not have kept the overload budget/.test(why)], [12, true]);
+  });
+
+  it("does not start scaling because of a jump that a fixed size would have followed as quickly", () => {
+    const steps = [11, 3, 2, 2, 2, 3.5, 3.5, 2, 2, 2, 2, 2, 2, 2, 2, 5.5, 2, 2, 11.5];
+    const cluster = new ScaledCluster((slot) => steps[Math.floor(slot / daySlots)] ?? 0, 18.5, { moveMs: 7_200_000 });
+    cluster.decide();
+    assert.equal(cluster.controller.review?.pays, false);
+  });
+
+  it("gives an overload of last week half the weight in the fixed size", () => {
+    const heldAfter = (days: number): number | undefined => {
+      const isPeak = (slot: number): boolean => slot < 3 * daySlots && slot >= daySlots && slot % daySlots < 5;
+      const cluster = new ScaledCluster((slot) => (isPeak(slot) ? 11.5 : 5.5), days);
+      cluster.decide();
+      return cluster.controller.review?.heldNodes;
+    };
+    assert.deepEqual([heldAfter(6), heldAfter(13)], [12, 6]);
   });
 
   it("plans little more than the fixed size after bursts that it would have served", () => {
