@@ -30,8 +30,8 @@ const minHistorySlots = 864;
 const betweenSlots = 288;
 /** A history not refreshed for this many slots belongs to a forecaster that is gone. */
 const staleSlots = 36;
-/** Timeout of a policy backtest, in forecast intervals. */
-const timeoutSlots = 12;
+/** A backtest needs minutes of CPU, whatever the sample interval. */
+const timeoutMs = 3_600_000;
 
 export function createTrialMemory(): TrialMemory {
   return {
@@ -66,7 +66,7 @@ export function onLoadHistory(state: LeaderState, forecaster: string, curves: Lo
 }
 
 function isDue({ trial, planner }: LeaderState, slotMs: number, { nowMs }: Context): boolean {
-  if (trial.running !== undefined && nowMs - trial.running.sentAtMs < timeoutSlots * slotMs) return false;
+  if (trial.running !== undefined && nowMs - trial.running.sentAtMs < timeoutMs) return false;
   if (trial.triedAtMs !== undefined && nowMs - trial.triedAtMs < betweenSlots * slotMs) return false;
   return planner.forecastCache.forecasters(nowMs).every(({ id, series }) => series === 0 || trial.histories.has(id));
 }
@@ -95,9 +95,12 @@ function pastOf(state: LeaderState): PolicyTrialInput | string {
   const fragments = [...view.fragments.values()];
   const bytes = fragments.map(({ id, primary }) => state.sessions.status(primary, id)?.bytes ?? 0);
   const policy = view.policy?.policy ?? defaultPolicy();
+  // The present size of a cluster that scales may be that of a trough, which every peak of the history would overload.
+  const peakNodes = policy.scaling === undefined ? nodes.length : state.scaling.feed?.controller.review?.heldNodes;
+  if (peakNodes === undefined) return "Policies are backtested once the autoscaler has replayed the load history";
   return {
     pasts,
-    nodes: nodes.length,
+    nodes: Math.max(nodes.length, peakNodes),
     capacityQps: meanOf(capacities),
     replicas: Math.max(1, Math.min(nodes.length, Math.round(meanOf(fragments.map(({ replicas }) => replicas.length))))),
     fragmentBytes: meanOf(bytes),

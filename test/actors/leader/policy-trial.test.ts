@@ -118,6 +118,21 @@ describe("automatic policy choice", () => {
     assert.deepEqual([told(sim).mode, told(sim).risk, told(sim).isFree], ["predictive", 0.1, false]);
   });
 
+  it("starts no second backtest while one is running", () => {
+    const sim = cluster();
+    tellPast(sim);
+    sim.pass(aDay);
+    tellPast(sim);
+    assert.equal(sim.jobs.length, 1);
+  });
+
+  it("does not judge a cluster that scales by its present size", () => {
+    const sim = cluster();
+    assert.ok("done" in sim.admin({ kind: "setPolicy", change: { scaling: { minNodes: 3, maxNodes: 9 } }, by: "ops" }));
+    tellPast(sim);
+    assert.deepEqual([sim.jobs.length, /once the autoscaler has replayed/.test(told(sim).text)], [0, true]);
+  });
+
   it("waits for the history of every forecaster that has series", () => {
     const sim = cluster();
     const say = (series: number): void => {
