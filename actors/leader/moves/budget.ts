@@ -1,15 +1,18 @@
-// Counts running moves against the limits of their nodes and the cluster. A full copy counts as one. A light move, of
-// a tiny fragment or onto parked rows, mostly waits for ledger records, and counts for less the more fragments there are.
-// Invariant: a node without moves can start one, so a resize ends however slow the nodes are.
+// Counts running moves against the limits of their nodes, their machines and the cluster. A full copy counts as one. A
+// light move, of a tiny fragment or onto parked rows, mostly waits for ledger records, and counts for less the more
+// fragments there are.
+// Invariant: a machine without moves can start one, so a resize ends however slow the nodes are.
 
 import type { NodeId } from "../../../src/base/names/subjects.js";
 import type { MoveView } from "../../../src/control/ledger/move.js";
 import type { ClusterView } from "../../../src/control/ledger/view.js";
 import { sum } from "../../../src/control/placement/shares.js";
+import type { NodeCapacity } from "../../../src/prediction/load/capacity-report.js";
 import { policyOf } from "../planner.js";
+import type { Sessions } from "../sessions.js";
 import type { LeaderState } from "../state.js";
 import { moveTuning } from "../tuning.js";
-import { concurrentMovesOf } from "./pace.js";
+import { concurrentMovesOf, slowedMachines } from "./pace.js";
 
 /** Light moves involve at most this fraction of an average node's replicas at once. */
 const lightShare = 1 / 12;
@@ -17,18 +20,32 @@ const maxLightPerCopy = 8;
 /** A light move that copies for longer had many changes to send, and counts as a full copy. */
 const maxLightCopyMs = 3000;
 
-/** The pause between ledger records during a resize, per replica of the fullest node. Shorter pauses are skipped. */
-const recordPause = { perReplicaMs: 0.1, minMs: 10, maxMs: 150 };
+/**
+ * The pause between ledger records during a resize: per replica of the fullest node, or per node of a machine whose
+ * requests are slowed. Shorter pauses are skipped.
+ */
+const recordPause = { perReplicaMs: 0.1, perNodeMs: 8, minMs: 10, maxMs: 150 };
 
 /** Whether the next ledger record should wait for the steps of more moves. Each record makes nodes visit all replicas. */
-export function isCollectingSteps({ tail: { view }, appendedAtMs, commands }: LeaderState, nowMs: number): boolean {
-  if (view.moves.size <= 1 || commands.length > 0) return false;
-  const pauseMs = recordPause.perReplicaMs * Math.max(...[...view.held.values()].map(({ size }) => size));
+export function isCollectingSteps(
+  { tail: { view }, sessions, appendedAtMs, commands }: LeaderState,
+  nowMs: number,
+): boolean {
+  if (view.moves.size === 0 || commands.length > 0) return false;
+  const replicas = view.moves.size === 1 ? 0 : Math.max(...[...view.held.values()].map(({ size }) => size));
+  const nodes = Math.max(0, ...[...slowedMachines(reportsOf(sessions)).values()].map((machine) => machine.nodes));
+  const pauseMs = Math.max(recordPause.perReplicaMs * replicas, recordPause.perNodeMs * nodes);
   return pauseMs >= recordPause.minMs && nowMs - appendedAtMs < Math.min(pauseMs, recordPause.maxMs);
+}
+
+function reportsOf(sessions: Sessions): NodeCapacity[] {
+  return [...sessions.entries()].flatMap(([, { power }]) => power ?? []);
 }
 
 export class MoveBudget {
   private readonly used = new Map<NodeId, number>();
+  /** The ends of moves that each slowed machine can still take. */
+  private readonly leftOnMachine = new Map<string, number>();
   private left: number;
   private readonly lightCost: number;
   private readonly copyShare: number;
@@ -43,6 +60,8 @@ export class MoveBudget {
     this.lightCost = 1 / Math.min(maxLightPerCopy, Math.max(1, (lightShare * replicas) / moveTuning.perNode));
     this.left = moveTuning.perCluster / partitions;
     this.copyShare = policyOf(view).prices.copyShare;
+    for (const [machine, { pace }] of slowedMachines(reportsOf(state.sessions)))
+      this.leftOnMachine.set(machine, (moveTuning.perCluster * pace) / partitions);
     const isLight = ({ id, phase, startedMs }: MoveView): boolean =>
       state.moves.light.has(id) && (phase !== "copying" || wallMs - startedMs < maxLightCopyMs);
     for (const move of view.moves.values()) this.spend(move.from, move.to, isLight(move));
@@ -50,13 +69,20 @@ export class MoveBudget {
 
   readonly isBusy = (node: NodeId): boolean => {
     const { sessions, config } = this.state;
-    const limit = concurrentMovesOf(sessions.get(node)?.power, this.copyShare) / config.partitions;
-    return this.left <= 0 || (this.used.get(node) ?? 0) >= limit;
+    const power = sessions.get(node)?.power;
+    const limit = concurrentMovesOf(power, this.copyShare) / config.partitions;
+    const onMachine = this.leftOnMachine.get(power?.machine ?? "") ?? 1;
+    return this.left <= 0 || onMachine <= 0 || (this.used.get(node) ?? 0) >= limit;
   };
 
   spend(from: NodeId, to: NodeId, isLight: boolean): void {
     const cost = isLight ? this.lightCost : 1;
     this.left -= cost;
-    for (const node of [from, to]) this.used.set(node, (this.used.get(node) ?? 0) + cost);
+    for (const node of [from, to]) {
+      this.used.set(node, (this.used.get(node) ?? 0) + cost);
+      const machine = this.state.sessions.get(node)?.power?.machine ?? "";
+      const left = this.leftOnMachine.get(machine);
+      if (left !== undefined) this.leftOnMachine.set(machine, left - cost);
+    }
   }
 }

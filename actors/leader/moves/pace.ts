@@ -30,3 +30,21 @@ export function concurrentMovesOf(report: NodeCapacity | undefined, copyShare: n
     Math.max(pressure.latencyMs, pressure.queueMs) / Math.max(moveTuning.minObjectiveMs, pressure.objectiveMs);
   return concurrentMovesAt(utilizationOf(report), latency, copyShareAt(copyShare, report.cpuLimit));
 }
+
+export interface SlowedMachine {
+  readonly nodes: number;
+  /** That of its slowest node. */
+  readonly pace: number;
+}
+
+/** Nodes that share a machine delay each other, so one move on each of them may already be too many. */
+export function slowedMachines(reports: readonly NodeCapacity[]): Map<string, SlowedMachine> {
+  const machines = new Map<string, SlowedMachine>();
+  for (const { machine, movePace = 1 } of reports) {
+    if (machine === undefined) continue;
+    const { nodes = 0, pace = 1 } = machines.get(machine) ?? {};
+    machines.set(machine, { nodes: nodes + 1, pace: Math.min(pace, movePace) });
+  }
+  for (const report of reports) if (utilizationOf(report) >= 1) machines.delete(report.machine ?? "");
+  return new Map([...machines].filter(([, { nodes, pace }]) => nodes > 1 && pace < 1));
+}

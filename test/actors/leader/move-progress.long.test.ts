@@ -42,6 +42,26 @@ describe("the copies of a resize", () => {
     );
   });
 
+  it("follow the slowest node of a shared machine, unless one is overloaded", () => {
+    const moves = (machineOf: (node: number) => string, qps: number): number => {
+      const sim = new Sim();
+      sim.startMember("c1");
+      const start = (node: number) => {
+        const one = sim.startNode(`n${node}`);
+        one.power = { qps, capacityQps: 100, basis: "configured", machine: machineOf(node), movePace: 0.25 };
+        return one;
+      };
+      for (const node of [1, 2, 3, 4]) start(node);
+      sim.pass(3000);
+      assert.ok("done" in sim.admin(createTable("users", 32, 1)));
+      for (const { odd } of [5, 6, 7, 8].map(start))
+        for (const id of sim.view().fragments.keys()) odd.set(id, { state: "copying" });
+      sim.pass(6000);
+      return sim.view().moves.size;
+    };
+    assert.deepEqual([moves((node) => `m${node}`, 10), moves(() => "m", 10), moves(() => "m", 120)], [4, 2, 16]);
+  });
+
   it("are more at once if they land on parked rows", () => {
     assert.deepEqual(
       [false, true].map((isParked) => draining(192, { isParked }).sim.view().moves.size),
