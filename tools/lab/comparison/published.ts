@@ -9,7 +9,7 @@ import { forecastsSchema, ratiosOf } from "./forecasts.js";
 import { count } from "./markdown.js";
 import { recordedSchema } from "./recorded.js";
 import { failedRequests, type Phase, resultsSchema } from "./results.js";
-import { savedRunsSchema } from "./scaling.js";
+import { savedRunsSchema, heads as scalingHeads, rowsOf as scalingRowsOf } from "./scaling.js";
 import { soakSchema } from "./soak.js";
 
 type Row = readonly string[];
@@ -327,21 +327,15 @@ function nodeCounts({ rows }: Printed): Published {
 }
 
 function predictive(saved: unknown): Published {
-  const { scores, setup } = savedRunsSchema.parse(saved);
-  const names = { static: "fixed cluster", reactive: "Kubernetes", predictive: "predictive" };
-  return {
-    head: ["trace", "policy", "node-hours", "seconds with violations", "rejected or failed"],
-    rows: scores
-      .map(({ trace, policy, nodeHours, violations, nodes, rejected, failed }) => [
-        `\`${trace}\``,
-        names[policy],
-        count(nodeHours),
-        `${violations.length} of ${count(nodes.length)}`,
-        count(rejected + failed),
-      ])
-      .toSorted((a, b) => a.join().localeCompare(b.join(), "en")),
-    note: `The scaling policies ran ${found(setup, "setup").speed.toFixed(0)} times faster than recorded.`,
-  };
+  const { days } = savedRunsSchema.parse(saved);
+  const times = days.map(({ resizeMs }) => (resizeMs / 1000).toFixed(0)).join(" and ");
+  return { head: scalingHeads, rows: scalingRowsOf(days), note: `A resize took up to ${times} s before the runs.` };
+}
+
+function totalForecast(printed: Printed): Published {
+  const heads = ["ahead", "loss / the fragments' model", "loss / the previous day", "in the 90 % interval"];
+  const note = `Geometric means of ${printed.cell(/hour/, "loads")} loads.`;
+  return { ...columnsOf(printed, Object.fromEntries(heads.map((head) => [head, head]))), note };
 }
 
 function forecast(saved: unknown): Published {
@@ -442,6 +436,7 @@ export const published: ReadonlyMap<string, (saved: unknown) => Published> = new
   ["node-counts.json", recorded(nodeCounts)],
   ["scaling.json", predictive],
   ["forecast-held-out.json", forecast],
+  ["total-forecast.json", recorded(totalForecast)],
   ["backup.json", recorded(backup)],
   ["start.json", recorded(start)],
   ["soak.json", soak],

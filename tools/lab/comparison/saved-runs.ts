@@ -1,4 +1,4 @@
-// Saves the finished runs of the scaling experiment, which takes hours, so that it can be continued.
+// Saves the results of the scaling experiment, so that further days can be added.
 // Invariant: all runs in a file had the same conditions.
 
 import { existsSync } from "node:fs";

@@ -1,82 +1,63 @@
-// Runs one policy of the scaling experiment. Every run starts with the cheapest fixed cluster.
+// Plays the day of the scaling experiment against one policy. Every run starts with the cheapest fixed cluster.
 
-import { FaultError, type MoveInfo, type Table } from "../../../cluster/client/index.js";
-import { until } from "../../../cluster/nats-server/until.js";
+import { cpus } from "node:os";
 import { streams } from "../../../src/base/names/subjects.js";
-import { dayMs } from "../../../src/base/text/time-zone.js";
-import { capacityUncertainty } from "../../../src/control/plan/capacities.js";
 import { groupOf } from "../../../src/prediction/load/group.js";
-import type { Cleanup } from "../live/cleanup.js";
+import { type Recommendation, type TargetOptions, targetNodes } from "../../../src/prediction/scaling/target.js";
 import { printProgress } from "../live/figures.js";
-import { forEachOf } from "../live/loops.js";
-import { reportingSteal, withSpeed } from "../live/machine-speed.js";
+import { observing } from "../live/loops.js";
 import { withStreams } from "../live/nats-admin.js";
-import { sum } from "../load/statistics.js";
 import { playTrace } from "../replay/harness.js";
-import { sampleMsAt } from "../replay/speed.js";
-import { type Conditions, minNodes, type Setup } from "./conditions.js";
-import { LimitedCluster, tableName } from "./limited-cluster.js";
-import type { Calibration, Observed, Policy } from "./score.js";
-import type { Workload } from "./workload.js";
+import { type ScaledCluster, sampleMs, tableName } from "./cluster.js";
+import { type Day, maxNodes, minNodes, speed, warmUpMs } from "./day.js";
+import { Player } from "./player.js";
+import { decisionMs, usableQps } from "./prediction.js";
+import type { Observed, Resize, Second } from "./score.js";
 
-const markersPerSecond = 2;
-const electionTimeoutMs = 30_000;
+const pollMs = decisionMs / speed;
 
-export async function runPolicy(
-  cleanup: Cleanup,
-  folder: string,
-  policy: Policy,
-  workload: Workload,
-  conditions: Conditions,
-  { speed, fixedNodes, peakQps, nodeBytes }: Setup,
-): Promise<Observed> {
-  const limited = await LimitedCluster.start(cleanup, folder, conditions, speed);
-  const { cluster, client, mix } = limited;
-  const generator = await limited.generator();
-  await limited.resize(fixedNodes);
-  // A cluster with weeks of history has had busy hours to fill its caches and measure its capacity.
-  await generator.run(mix, { rate: peakQps, seconds: (policy === "static" ? 3 : 1) * conditions.trialSeconds });
-
-  const ids = (await client.cluster.fragments(tableName)).map(({ id }) => id);
-  const [log, markers] = [new ResizeLog(limited), new MarkerRows(client.table(tableName))];
-  const writes: Promise<void>[] = [];
-  const scaling = {
-    minNodes,
-    maxNodes: conditions.nodes + conditions.extraNodes,
-    targetShare: conditions.reactiveTarget,
-  };
+export async function runPredictive(scaled: ScaledCluster, day: Day): Promise<Observed> {
+  const { cluster, client } = scaled;
+  await scaled.resize(day.fixedNodes);
   // The bounds are set before the history is read, because the controller replays it under them.
-  if (policy !== "static") await client.admin.setPolicy({ mode: "static", scaling });
-  const { result, beganAtMs } = await playTrace({
-    ...{ ...workload, cluster, client, sampleMs: sampleMsAt(speed), speed, seed: 1, fragments: ids, pollMs: 500 },
-    pastMs: policy === "predictive" ? (conditions.pastDays * dayMs) / speed : 0,
+  await client.admin.setPolicy({ mode: "static", scaling: { minNodes, maxNodes } });
+  const run = new Run(scaled, day, warmUpMs);
+  const fromMs = day.fromMs - warmUpMs;
+  const { result } = await playTrace({
+    ...{ cluster, client, demand: day.demand, fragments: scaled.fragmentIds, sampleMs, speed, seed: 1, fromMs, pollMs },
+    pastMs: fromMs / speed,
     group: groupOf(cluster.login.user, {}),
-    // The fixed cluster balances its load too.
-    policy: { mode: policy === "static" ? "reactive" : policy },
-    // Reading the history saturates a small machine, which must not cause a scale-out.
-    staticMs: 1000 * workload.warmSeconds,
-    afterSetUp: () => replaceLeader(limited).then(() => forgetEarlierRuns(limited)),
-    load: () => withSpeed(() => reportingSteal(() => generator.run(mix, ...workload.steps))),
-    async observe(beganAtMs) {
-      if (await log.poll(beganAtMs)) writes.push(...Array.from({ length: markersPerSecond }, () => markers.add()));
-    },
+    policy: { mode: "predictive" },
+    staticMs: warmUpMs / speed,
+    afterSetUp: () => forgetSetUp(scaled),
+    load: () => run.play(),
+    observe: () => run.poll(),
   });
-  await Promise.all(writes);
-  const oomKills = cluster.limiter?.usage().oomKills ?? 0;
-  if (oomKills > 0) printProgress(`  ${oomKills} nodes ran out of memory; raise --node-memory`);
-  const replicaBytes = (nodeBytes * fixedNodes) / (minNodes * ids.length);
-  return {
-    seconds: result.result.slice(workload.warmSeconds),
-    nodes: workload.steps.map((_, second) => log.nodes[second] ?? log.nodes.at(-1) ?? 0).slice(workload.warmSeconds),
-    movedBytes: log.copiesSince(beganAtMs + 1000 * workload.warmSeconds) * replicaBytes,
-    lost: await markers.countLost(),
-    machineSpeed: result.speed,
-    calibration: log.calibration(),
-  };
+  return run.finish(result);
 }
 
-/** Deletes the roll-ups of their load. The forecaster would write them again, so it is paused until it is restarted. */
-async function forgetEarlierRuns({ cluster }: LimitedCluster): Promise<void> {
+/** The rival knows the offered load exactly and at once, which a real one would not. */
+export async function runReactive(scaled: ScaledCluster, day: Day, options: TargetOptions): Promise<Observed> {
+  await scaled.resize(day.fixedNodes);
+  const run = new Run(scaled, day, warmUpMs / 12);
+  let [ordered, asked] = [day.fixedNodes, [] as readonly Recommendation[]];
+  async function decide(): Promise<void> {
+    const { atMs } = run;
+    if (atMs < day.fromMs) return;
+    const { nodes } = await scaled.client.cluster.nodes();
+    const serving = nodes.filter(({ state, primaries, draining }) => state === "up" && primaries > 0 && !draining);
+    const use = day.rateAt(atMs) / usableQps;
+    const answer = targetNodes(options, use, Math.max(1, Math.min(ordered, serving.length)), ordered, atMs, asked);
+    asked = answer.asked;
+    if (answer.wanted !== ordered) await scaled.order(answer.wanted);
+    ordered = answer.wanted;
+    await run.poll(`the load fills ${use.toFixed(1)} nodes`);
+  }
+  return run.finish(await observing(run.play(), () => decide().catch(() => undefined), pollMs));
+}
+
+/** Deletes the roll-ups of the set-up. The forecaster would write them again, so it is paused until it is restarted. */
+async function forgetSetUp({ cluster }: ScaledCluster): Promise<void> {
   await cluster.signal("f1", "SIGSTOP");
   await withStreams(cluster, async (manager) => {
     const { config } = await manager.streams.info(streams.history);
@@ -85,102 +66,64 @@ async function forgetEarlierRuns({ cluster }: LimitedCluster): Promise<void> {
   });
 }
 
-/** The leader's scaler would remember the load of the set-up as a peak. */
-async function replaceLeader({ cluster, client }: LimitedCluster): Promise<void> {
-  const leadership = async () => (await client.cluster.nodes().catch(() => undefined))?.partitions[0];
-  const before = await leadership();
-  if (before === undefined || !(await cluster.signal(before.leader, "SIGKILL"))) throw new Error("there is no leader");
-  const isReplaced = async (): Promise<boolean> => ((await leadership())?.term ?? 0) > before.term;
-  if (!(await until(isReplaced, electionTimeoutMs, 200))) throw new Error("no new leader was elected");
-}
+class Run {
+  private readonly player: Player;
+  private readonly nodes: number[] = [];
+  private readonly resizes: Resize[] = [];
+  private startMs = 0;
+  private cpuAtStart: CpuTime | undefined;
 
-const readers = 8;
-const deadlineMs = 30_000;
-
-/** Rows that are written once during a run, and show afterwards whether a write was lost. */
-class MarkerRows {
-  private readonly acknowledged: string[] = [];
-
-  constructor(private readonly table: Table) {}
-
-  /** A write that fails is not expected later. */
-  async add(): Promise<void> {
-    const key = crypto.randomUUID();
-    try {
-      await this.table.put(key, { marker: key });
-      this.acknowledged.push(key);
-    } catch (error) {
-      if (!(error instanceof FaultError)) throw error;
-    }
+  /** `leadMs` is the time of the trace that is played before the scored period. */
+  constructor(
+    private readonly scaled: ScaledCluster,
+    private readonly day: Day,
+    private readonly leadMs: number,
+  ) {
+    this.player = new Player(scaled.client.table(tableName), scaled.rows);
   }
 
-  /** The number of acknowledged rows that are missing or changed. */
-  async countLost(): Promise<number> {
-    if (this.acknowledged.length === 0) throw new Error("no write was acknowledged during the run");
-    let lost = 0;
-    await forEachOf(this.acknowledged.length, readers, async (at) => {
-      const key = this.acknowledged[at] ?? "";
-      if ((await this.table.get(key, { deadlineMs }))?.doc.marker !== key) lost++;
-    });
-    return lost;
-  }
-}
-
-/** Records the node processes, their capacity estimates and the moves of a running cluster. */
-class ResizeLog {
-  /** Node processes in each second. */
-  readonly nodes: number[] = [];
-  private readonly copies = new Map<number, MoveInfo>();
-  private readonly starts: { readonly node: string; readonly atMs: number }[] = [];
-  private readonly estimates: { readonly qps: number; readonly uncertainty: number }[] = [];
-  private running: readonly string[] | undefined;
-
-  constructor(private readonly limited: LimitedCluster) {}
-
-  /** Returns false if the current second has been recorded already. */
-  async poll(beganAtMs: number): Promise<boolean> {
-    const { client, heartbeats } = this.limited;
-    const isDue = (): boolean => this.nodes.length <= (Date.now() - beganAtMs) / 1000;
-    if (!isDue()) return false;
-    const running = await this.limited.running();
-    for (const node of running)
-      if (this.running?.includes(node) === false) this.starts.push({ node, atMs: Date.now() });
-    if (running.length !== this.running?.length) {
-      const [plan] = await client.cluster.plan().catch(() => []);
-      printProgress(`  ${this.nodes.length} s: ${running.length} nodes; ${plan?.scaling?.why ?? ""}`);
-    }
-    this.running = running;
-    while (isDue()) this.nodes.push(running.length);
-    const reports = running.flatMap((node) => heartbeats.reports.get(node) ?? []);
-    const qps = meanOf(reports.map(({ capacityQps }) => capacityQps));
-    if (qps !== undefined) this.estimates.push({ qps, uncertainty: capacityUncertainty(reports) });
-    // A poll that fails under overload is made up for by the next, because finished moves remain listed.
-    for (const move of await client.cluster.moves(true).catch(() => []))
-      if (move.strategy !== "leader-only") this.copies.set(move.move, move);
-    return true;
+  /** The present time of the trace. */
+  get atMs(): number {
+    return this.day.fromMs - this.leadMs + (performance.now() - this.startMs) * speed;
   }
 
-  copiesSince(sinceMs: number): number {
-    return [...this.copies.values()].filter(({ startedMs }) => startedMs >= sinceMs).length;
+  async play(): Promise<Second[]> {
+    const { day, leadMs } = this;
+    const secondsOf = (traceMs: number): number => Math.round(traceMs / speed / 1000);
+    this.startMs = performance.now();
+    const rateAt = (ms: number): number => day.rateAt(day.fromMs - leadMs + ms * speed);
+    return (await this.player.play(rateAt, secondsOf(leadMs + day.toMs - day.fromMs))).slice(secondsOf(leadMs));
   }
 
-  calibration(): Calibration {
-    const moves = [...this.copies.values()].flatMap(({ cause, endedMs, ...move }) =>
-      (cause === "join" || cause === "drain") && endedMs !== undefined ? { ...move, endedMs } : [],
-    );
-    const waits = this.starts.flatMap(({ node, atMs }) => {
-      const first = moves.find(({ to, startedMs }) => to === node && startedMs > atMs);
-      return first === undefined ? [] : first.startedMs - atMs;
-    });
+  /** A poll that fails is made up for by the next. */
+  async poll(ownReason?: string): Promise<void> {
+    this.cpuAtStart ??= cpuTime();
+    const billed = await this.scaled.billed().catch(() => undefined);
+    if (billed === undefined || billed.wanted === 0) return;
+    const second = Math.max(0, Math.floor((this.atMs - this.day.fromMs) / speed / 1000));
+    while (this.nodes.length <= second) this.nodes.push(billed.nodes);
+    if (billed.wanted === (this.resizes.at(-1)?.nodes ?? this.day.fixedNodes)) return;
+    const resize = { second, nodes: billed.wanted, why: ownReason ?? billed.why };
+    this.resizes.push(resize);
+    printProgress(`  ${second} s: ${resize.nodes} nodes; ${resize.why}`);
+  }
+
+  async finish(seconds: readonly Second[]): Promise<Observed> {
+    const [before = cpuTime(), now] = [this.cpuAtStart, cpuTime()];
     return {
-      estimatedQps: meanOf(this.estimates.map(({ qps }) => qps)) ?? 0,
-      uncertainty: meanOf(this.estimates.map(({ uncertainty }) => uncertainty)) ?? 1,
-      startMs: meanOf(waits),
-      copyMs: meanOf(moves.map(({ startedMs, endedMs }) => endedMs - startedMs)),
+      seconds,
+      nodes: seconds.map((_, second) => this.nodes[second] ?? this.nodes.at(-1) ?? 0),
+      resizes: this.resizes,
+      busyShare: 1 - (now.idle - before.idle) / Math.max(1, now.total - before.total),
+      lost: await this.player.countLost(),
     };
   }
 }
 
-function meanOf(values: readonly number[]): number | undefined {
-  return values.length === 0 ? undefined : sum(values) / values.length;
+type CpuTime = Readonly<Record<"idle" | "total", number>>;
+
+function cpuTime(): CpuTime {
+  const all = cpus().map(({ times }) => times);
+  const total = all.flatMap((times) => Object.values(times)).reduce((sum, ms) => sum + ms, 0);
+  return { total, idle: all.reduce((sum, { idle }) => sum + idle, 0) };
 }

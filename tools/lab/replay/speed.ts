@@ -10,11 +10,6 @@ export function sampleMsAt(speed: number): number {
   return Math.ceil(defaultSampleMs / Math.min(maxSpeed, speed) - 1e-9);
 }
 
-/** The highest speed up to `limit` at which the sample interval is a whole number of milliseconds. */
-export function speedUpTo(limit: number): number {
-  return defaultSampleMs / sampleMsAt(limit);
-}
-
 /** The default `scaling.horizonMs` in the cluster's time. It also sets how often the reactive policy decides. */
 export function scalingHorizonAt(speed: number): number {
   return Math.round((fixedNodes().horizonMs * sampleMsAt(speed)) / defaultSampleMs);

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { goodputFindings, recoveryFinding } from "../../../../tools/lab/capacity/overload.js";
-import { findCapacity, refineCapacity } from "../../../../tools/lab/experiment/ramp.js";
 import { requirement } from "../../../../tools/lab/live/findings.js";
 import { type Summary, summarize } from "../../../../tools/lab/load/statistics.js";
 import { type Outcome, secondsOf } from "../load/answers.js";
@@ -44,71 +43,4 @@ describe("open-loop statistics", () => {
     assert.equal(recovers(99, 99, 99, 99, 99, 9, 9, 9), true);
     assert.equal(recovers(9, 9, 99, 9, 9, 99, 9, 9), false);
   });
-});
-
-describe("load ramp", () => {
-  const options = { startRate: 1000, objectiveMs: 100, resolution: 1.1, finalSteps: 7 };
-  const assertNear = (capacity: number, actual: number): void =>
-    assert.ok(capacity > actual / 1.1 && capacity <= actual / 0.99, `${capacity} for ${actual}`);
-
-  it("finds capacities above and below the starting rate", async () => {
-    for (const actual of [130, 1000, 7300]) {
-      const { capacity, peak } = await findCapacity(async (rate) => stepAt(rate, actual), options);
-      assertNear(capacity, actual);
-      assert.equal(peak, actual);
-    }
-  });
-
-  it("refines a capacity from a rate on either side of it", async () => {
-    for (const actual of [600, 1000, 1700]) {
-      const { capacity, steps } = await refineCapacity(async (rate) => stepAt(rate, actual), options);
-      assertNear(capacity, actual);
-      assert.ok(steps.every(({ offered }) => offered <= Math.max(1000, actual) * 1.12));
-    }
-  });
-
-  it("continues after steps that fail only in their tail latency", async () => {
-    let steps = 0;
-    const measure = async (rate: number) => ({ ...stepAt(rate, 4000), ...(steps++ < 3 && { overallP99Ms: 900 }) });
-    assertNear((await findCapacity(measure, options)).capacity, 4000);
-  });
-
-  it("recovers from a series of pauses during the descent", async () => {
-    let steps = 0;
-    const measure = async (rate: number) => {
-      steps++;
-      return { ...stepAt(rate, 1300), ...(steps > 3 && steps <= 7 && { overallP99Ms: 900 }) };
-    };
-    const { capacity, steps: all } = await findCapacity(measure, options);
-    const firstMet = all[7]?.offered ?? Number.NaN;
-    assert.ok(firstMet < 900, `${firstMet}`);
-    assertNear(capacity, 1300);
-  });
-
-  it("rejects a rate at which the queue grows", async () => {
-    const measure = async (rate: number) => {
-      const goodput = Math.min(rate, 2000);
-      return { ...stepAt(rate, rate), goodput, p50Ms: 3000 * (rate / goodput - 1) };
-    };
-    assertNear((await findCapacity(measure, options)).capacity, 2000);
-  });
-
-  it("accepts a step that ends during a short pause", async () => {
-    const measure = async (rate: number) => ({ ...stepAt(rate, 2000), goodput: 0.9 * Math.min(rate, 2000) });
-    assertNear((await findCapacity(measure, options)).capacity, 2000);
-  });
-
-  it("accepts such a step also if every request is slow", async () => {
-    const measure = async (rate: number) => {
-      const step = stepAt(rate, 2000, 200);
-      return rate < 1200 ? step : { ...step, goodput: 0.93 * step.goodput };
-    };
-    assertNear((await findCapacity(measure, { ...options, objectiveMs: 1000 })).capacity, 2000);
-  });
-
-  it("fails if no rate meets the objective", () =>
-    assert.rejects(
-      findCapacity(async (rate) => stepAt(rate, rate, 200), options),
-      /p99 exceeds 100 ms/,
-    ));
 });

@@ -7,23 +7,14 @@ import { join } from "node:path";
 import { loadRuns, saveRuns } from "../../../../tools/lab/comparison/saved-runs.js";
 import type { SavedRuns } from "../../../../tools/lab/comparison/scaling.js";
 
-const conditions = { nodes: 6, optimize: true };
+const conditions = { nodes: 6, isolation: "threads" };
 const saved: SavedRuns = {
   ...{ command: "check", version: "0.3.0", commit: "abc", date: "2026-01-01", hardware: "2 cores" },
-  ...{ conditions, predictions: [] },
-  scores: [
+  conditions,
+  days: [
     {
-      ...{
-        trace: "shop",
-        policy: "reactive",
-        run: 1,
-        commit: "abc",
-        nodeCapacity: 1000,
-        nodes: [3, 4],
-        violations: [1],
-      },
-      ...{ rejected: 5, failed: 0, lost: 0, nodeHours: 7, movedBytes: 0, machineSpeed: 1 },
-      calibration: { estimatedQps: 900, uncertainty: 1.3 },
+      ...{ name: "shop", hasJobs: false, fixedNodes: 10, fixedNodeHours: 240, resizeMs: 9000 },
+      backtest: { predictive: { nodeHours: 150, violatedShare: 0 } },
     },
   ],
 };
@@ -36,7 +27,7 @@ describe("saved runs of the scaling experiment", () => {
   });
   afterEach(() => rmSync(folder, { recursive: true }));
 
-  it("are continued with the capacity that they were measured with", async () => {
+  it("are read as they were saved", async () => {
     assert.equal(await loadRuns(file, conditions), undefined);
     await saveRuns(file, saved);
     assert.deepEqual(await loadRuns(file, conditions), saved);
@@ -44,12 +35,15 @@ describe("saved runs of the scaling experiment", () => {
 
   it("are not mixed with runs under other conditions", async () => {
     await saveRuns(file, saved);
-    await assert.rejects(loadRuns(file, { ...conditions, optimize: false }), /had optimize true, not false/);
+    await assert.rejects(
+      loadRuns(file, { ...conditions, isolation: "processes" }),
+      /had isolation threads, not processes/,
+    );
     await assert.rejects(
       loadRuns(file, { ...conditions, nodeCapacity: 1200 }),
       /had nodeCapacity unset, not 1200; use the/,
     );
-    await assert.rejects(loadRuns(file, { optimize: true }), /had nodes 6, not unset/);
+    await assert.rejects(loadRuns(file, { isolation: "threads" }), /had nodes 6, not unset/);
   });
 
   it("never replace a file with other contents", async () => {
