@@ -13,6 +13,8 @@ import type { Second } from "./score.js";
 const [fragmentStride, requestsPerWrite] = [17, 51];
 
 export class Player {
+  /** Of the run so far. The last ones may still have pending requests. */
+  seconds: readonly Second[] = [];
   private readonly acknowledged = new Set<string>();
   private readonly writePrefix = `w${crypto.randomUUID().slice(0, 8)}`;
 
@@ -24,6 +26,7 @@ export class Player {
   /** `rateAt` takes the milliseconds since the start. A latency counts from the time at which its request was due. */
   async play(rateAt: (ms: number) => number, seconds: number): Promise<Second[]> {
     const counts = Array.from({ length: seconds }, () => ({ offered: 0, slow: 0, failed: 0 }));
+    this.seconds = counts;
     const pending = new Set<Promise<void>>();
     const startMs = performance.now();
     let sent = 0;

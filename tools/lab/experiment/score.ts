@@ -47,12 +47,14 @@ export const dayResultSchema = z.object({
 });
 export type DayResult = z.infer<typeof dayResultSchema>;
 
+export function isViolation({ offered, slow, failed }: Second): boolean {
+  return slow + failed > maxViolatedShare * offered;
+}
+
 export function scoreOf({ seconds, ...observed }: Observed): Score {
   return {
     ...observed,
-    violations: seconds.flatMap(({ offered, slow, failed }, at) =>
-      slow + failed > maxViolatedShare * offered ? at : [],
-    ),
+    violations: seconds.flatMap((second, at) => (isViolation(second) ? at : [])),
     failed: sum(seconds.map(({ failed }) => failed)),
     nodeHours: (sum(observed.nodes) * speed) / 3600,
   };

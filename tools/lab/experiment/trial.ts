@@ -12,9 +12,13 @@ import { type ScaledCluster, sampleMs, tableName } from "./cluster.js";
 import { type Day, maxNodes, minNodes, speed, warmUpMs } from "./day.js";
 import { Player } from "./player.js";
 import { decisionMs, usableQps } from "./prediction.js";
-import type { Observed, Resize, Second } from "./score.js";
+import { isViolation, type Observed, type Resize, type Second } from "./score.js";
 
 const pollMs = decisionMs / speed;
+/** Most requests of a second have ended this much later. */
+const reportLagSeconds = 3;
+
+const secondsOf = (traceMs: number): number => Math.round(traceMs / speed / 1000);
 
 export async function runPredictive(scaled: ScaledCluster, day: Day): Promise<Observed> {
   const { cluster, client } = scaled;
@@ -89,7 +93,6 @@ class Run {
 
   async play(): Promise<Second[]> {
     const { day, leadMs } = this;
-    const secondsOf = (traceMs: number): number => Math.round(traceMs / speed / 1000);
     this.startMs = performance.now();
     const rateAt = (ms: number): number => day.rateAt(day.fromMs - leadMs + ms * speed);
     return (await this.player.play(rateAt, secondsOf(leadMs + day.toMs - day.fromMs))).slice(secondsOf(leadMs));
@@ -101,11 +104,17 @@ class Run {
     const billed = await this.scaled.billed().catch(() => undefined);
     if (billed === undefined || billed.wanted === 0) return;
     const second = Math.max(0, Math.floor((this.atMs - this.day.fromMs) / speed / 1000));
-    while (this.nodes.length <= second) this.nodes.push(billed.nodes);
+    while (this.nodes.length <= second) this.report(this.nodes.push(billed.nodes) - 1 - reportLagSeconds);
     if (billed.wanted === (this.resizes.at(-1)?.nodes ?? this.day.fixedNodes)) return;
     const resize = { second, nodes: billed.wanted, why: ownReason ?? billed.why };
     this.resizes.push(resize);
     printProgress(`  ${second} s: ${resize.nodes} nodes; ${resize.why}`);
+  }
+
+  private report(second: number): void {
+    const counts = second < 0 ? undefined : this.player.seconds[second + secondsOf(this.leadMs)];
+    if (counts !== undefined && isViolation(counts))
+      printProgress(`  ${second} s: ${counts.slow} slow and ${counts.failed} failed requests of ${counts.offered}`);
   }
 
   async finish(seconds: readonly Second[]): Promise<Observed> {
