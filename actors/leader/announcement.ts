@@ -18,6 +18,9 @@ import type { LeaderState } from "./state.js";
 
 /** Keeps the reply within a NATS message. */
 const maxSteps = 500;
+const costAssumed =
+  "the target gets no requests now, so its rows are assumed to be cached and its requests may cost far more; " +
+  "run foreshard plan once it has some load";
 
 /** The first partition also checks that the profile could be stored, and lists the quotas. */
 export function answerPreview(state: LeaderState, profile: Profile, context: Context): Result<Partial<Done>> {
@@ -27,12 +30,12 @@ export function answerPreview(state: LeaderState, profile: Profile, context: Con
   if (stored?.ok === false) return stored;
   const exact = previewProfile(state, profile, context);
   const planned = { ...exact, nodesNeeded: Math.ceil(exact.nodesNeeded - 1e-9) };
-  const { fromMs: _from, toMs: _to, actions, findings, ...figures } = planned;
+  const { fromMs: _from, toMs: _to, actions, findings, isCostAssumed, ...figures } = planned;
   const growth = growthFor(state, planned, context.wallMs);
   const preview: PreviewReply = {
     ...figures,
     steps: actions.slice(0, maxSteps).map((action) => stepOf(view, action)),
-    findings: findings.map(({ text }) => text),
+    findings: [...findings.map(({ text }) => text), ...(isCostAssumed === true ? [costAssumed] : [])],
     ...(growth && { growth }),
     usualRate: usualRate(state, profile),
   };

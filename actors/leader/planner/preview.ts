@@ -68,6 +68,7 @@ export function previewProfile(state: LeaderState, profile: Profile, context: Co
       nodesNeeded: (load * before.open.length) / capacity,
     },
     ...{ busiestBefore: busiest(before), busiestAfter: busiest(after), fits },
+    isCostAssumed: workload.isMeasured && [...own.parts.keys()].every((id) => (workload.load(id) ?? 0) === 0),
     actions: plan.actions.filter(isNeeded),
     findings: plan.findings,
   };

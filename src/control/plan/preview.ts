@@ -21,6 +21,8 @@ export interface Preview {
   readonly busiestAfter: number;
   /** Whether the actions keep every node within its capacity. */
   readonly fits: boolean;
+  /** No query of the target has been measured, so its cost is assumed. */
+  readonly isCostAssumed?: boolean;
   /** With their expected start times. The plan is made again when the window is within the planner's horizon. */
   readonly actions: readonly Action[];
   /** Why the load does not fit, and what to do. */

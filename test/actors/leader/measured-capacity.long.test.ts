@@ -1,6 +1,7 @@
 // Tests planning and autoscaling from heartbeats alone, with the default policy and no forecaster.
 
 import assert from "node:assert/strict";
+import { aProfile } from "../../compat/parts.js";
 import { cluster } from "./measured-cluster.js";
 
 const scaling = { leastNodes: 3, mostNodes: 6 };
@@ -82,6 +83,18 @@ describe("planning and scaling by measured capacity", () => {
     const plan = run(12, { work: 260, noise: [0.75, 1, 1.3], bottleneck: "cpu" });
     assert.equal(plan.scaling?.nodes, 5);
     assert.deepEqual([plan.actions, sim.view().pastMoves], [[], []]);
+  });
+
+  it("warns that the cost of announced load is assumed, until its target gets requests", () => {
+    const warns = (work: number): boolean => {
+      const { sim, run } = cluster();
+      run(12, { work });
+      const profile = { ...aProfile, expiresMs: 4e12, targets: [{ table: "users", positions: [] }] };
+      const answer = sim.admin({ kind: "previewProfile", profile });
+      assert.ok("done" in answer && answer.preview !== undefined, JSON.stringify(answer));
+      return /assumed to be cached/.test(answer.preview.findings.join());
+    };
+    assert.deepEqual([warns(0), warns(20)], [true, false]);
   });
 
   it("adds and advises one node if the cluster saturates below its estimate", () => {
