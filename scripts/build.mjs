@@ -20,7 +20,7 @@ const projects = ["tsconfig.json", "cluster/dashboard/browser/tsconfig.json"];
 const bundler = "scripts/bundle.mjs";
 const commands = ["scripts/foreshard.js", "scripts/start.js"];
 const stampFile = join(dist, ".built");
-const oldestNode = [20, 19];
+const oldestNode = 26;
 
 /** Paths of all files below a folder, relative to `from`. */
 function filesIn(from, folder) {
@@ -75,14 +75,9 @@ function compile(tsc, project) {
   });
 }
 
-function isNodeTooOld() {
-  const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
-  return major < oldestNode[0] || (major === oldestNode[0] && minor < oldestNode[1]);
-}
-
 async function build() {
-  if (isNodeTooOld()) {
-    process.stderr.write(`Node ${oldestNode.join(".")} or newer is needed; this is ${process.versions.node}.\n`);
+  if (Number.parseInt(process.versions.node, 10) < oldestNode) {
+    process.stderr.write(`Node ${oldestNode} or newer is needed; this is ${process.versions.node}.\n`);
     return 1;
   }
   const sources = folders.flatMap((folder) => filesIn(root, folder)).filter((file) => file.endsWith(".ts"));

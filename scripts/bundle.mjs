@@ -32,8 +32,8 @@ const minifiedEntry = "scripts/cli/main.js";
 
 /** Not bundled: native code, and packages that are rarely used, load adjacent files or serve the application. */
 const external = [
-  "#rocksdb",
   "@aws-sdk/client-s3",
+  "@harperfast/rocksdb-js",
   "ical.js",
   "lmdb",
   "msgpackr-extract",
@@ -109,7 +109,7 @@ export async function bundle(root, dist) {
       bundle: true,
       platform: "node",
       format: "cjs",
-      target: "node20.19",
+      target: "node26",
       external,
       sourcemap: "linked",
       sourcesContent: false,
@@ -127,7 +127,7 @@ export async function bundle(root, dist) {
       else writeFileSync(path, text);
     for (const input of Object.keys(metafile.inputs)) inputs.add(input);
   };
-  const modules = [bundlePage, bundleClient, bundleRocksDb].map(async (bundleOne) => {
+  const modules = [bundlePage, bundleClient].map(async (bundleOne) => {
     for (const input of Object.keys((await bundleOne(build, root, dist)).metafile.inputs)) inputs.add(input);
   });
   await Promise.all([
@@ -150,30 +150,8 @@ function bundleClient(build, root, dist) {
     bundle: true,
     platform: "node",
     format: "esm",
-    target: "node20.19",
+    target: "node26",
     banner: { js: "const require = process.getBuiltinModule;" },
-    legalComments: "none",
-    metafile: true,
-    logLevel: "warning",
-  });
-}
-
-/**
- * The JavaScript of RocksDB's binding, which `#rocksdb` names. It looks for its binary from its own folder, and so finds
- * the one in Foreshard's package only from here. On Node 20, npm installs no other.
- */
-function bundleRocksDb(build, root, dist) {
-  return build({
-    absWorkingDir: root,
-    entryPoints: [join(root, "node_modules/@harperfast/rocksdb-js/dist/index.mjs")],
-    outfile: join(dist, "bundle/rocksdb.cjs"),
-    bundle: true,
-    platform: "node",
-    format: "cjs",
-    target: "node20.19",
-    external: ["msgpackr"],
-    banner: { js: 'const ownUrl = require("node:url").pathToFileURL(__filename).href;' },
-    define: { "import.meta.url": "ownUrl" },
     legalComments: "none",
     metafile: true,
     logLevel: "warning",

@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 90
     # .ci/run needs root on Debian. The full-disk tests mount file systems, and --init reaps killed processes.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
@@ -37,6 +37,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci --no-audit --no-fund
       - run: bash .ci/python

@@ -53,7 +53,7 @@ export async function copyRows(
   let limit = cursor === undefined ? firstPageRows : bulkPageRows;
   let ahead: Promise<Page<object> | undefined> | undefined;
   try {
-    for (let copied = 0; cursor !== null && copied < maxBytes; ) {
+    for (let copied = 0; cursor !== null && copied < maxBytes;) {
       const read: Page<object> | undefined = await unlessAborted(
         ahead ?? readPage(client, table, cursor, limit, options),
         signal,

@@ -98,7 +98,7 @@ export class JournalFollower {
     const fromMs = Date.now();
     await this.catchUp();
     let goalMs = order.latestMs + 1;
-    for (const endMs = performance.now() + cutTimeoutMs; performance.now() < endMs; ) {
+    for (const endMs = performance.now() + cutTimeoutMs; performance.now() < endMs;) {
       await pause(minPauseMs, options.signal);
       // Times are final only after two consecutive passes over all tables.
       if (!(await this.catchUp())) continue;

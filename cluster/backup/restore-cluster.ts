@@ -108,7 +108,7 @@ async function restoreLoadHistory(
     const saved = await readClusterFile(folder, name, rollupsSchema, files);
     while (saved.length > 0) {
       const rollups: string[] = [];
-      for (let bytes = 0; saved.length > 0 && bytes < rollupPageBytes && rollups.length < rollupsPerRequest; ) {
+      for (let bytes = 0; saved.length > 0 && bytes < rollupPageBytes && rollups.length < rollupsPerRequest;) {
         const rollup = decodeRollup(Buffer.from(saved.shift() ?? "", "base64"));
         if (!rollup.ok) continue;
         const moved = Buffer.from(encodeRollup(move(rollup.value)));

@@ -42,7 +42,7 @@ export async function* readUpdates(
   owner: Owner,
   signal: AbortSignal,
 ): AsyncGenerator<readonly BackupRecord[]> {
-  for (let cursor: string | null | undefined; cursor !== null; ) {
+  for (let cursor: string | null | undefined; cursor !== null;) {
     const body = { table: owner.name, ...(cursor !== undefined && { cursor }) };
     const reading = withRetries(() => admin.savedUpdates("exportUpdates", body));
     const reply: z.output<typeof page> = page.parse(await unlessAborted(reading, signal));

@@ -63,7 +63,7 @@ export function* mergeRuns({ fd, runs }: SortedRuns): Generator<CheckedRow> {
     const { done, value: row } = rest.next();
     if (done) return;
     let low = 0;
-    for (let high = heads.length; low < high; ) {
+    for (let high = heads.length; low < high;) {
       const middle = (low + high) >> 1;
       if (compareRows((heads[middle] as Head).row, row) > 0) low = middle + 1;
       else high = middle;

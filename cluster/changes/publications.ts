@@ -190,7 +190,7 @@ export function createPublications({ access, creds, boundary, log }: Publication
     publications: () => withAccount(list),
     async resume() {
       const { signal } = closing;
-      for (let wasOk = true; !signal.aborted; ) {
+      for (let wasOk = true; !signal.aborted;) {
         const renewed = await withAccount(renew);
         if (!renewed.ok && wasOk && !signal.aborted) log("warn", "changesNotPublished", { why: renewed.fault.message });
         wasOk = renewed.ok;

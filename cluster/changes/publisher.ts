@@ -116,7 +116,7 @@ export class Publisher {
     const { signal } = this.abort;
     const table = this.ports.source.table(this.table);
     try {
-      for (let cursor = from; ; ) {
+      for (let cursor = from; ;) {
         const watch = table.watch({ cursor, signal, ...(this.isReplaying ? { waitMs: 0 } : {}) });
         const { value: batch } = await watch.batches().next();
         if (batch === undefined) return;

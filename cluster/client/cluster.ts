@@ -90,7 +90,7 @@ export class Cluster {
   /** Lists all fragments, or those of one table. */
   async fragments(table?: string): Promise<readonly FragmentInfo[]> {
     const all: FragmentInfo[] = [];
-    for (let skip: number | null = 0; skip !== null; ) {
+    for (let skip: number | null = 0; skip !== null;) {
       const answer: FragmentPage = await this.ask("fragments", { table, skip });
       all.push(...answer.fragments);
       skip = answer.next !== null && answer.next > skip ? answer.next : null;

@@ -33,7 +33,7 @@ export async function completeAggregate(read: Read, query: Fields, steps: Steps)
   const leftMs = (): number => Math.ceil(endMs - performance.now());
   // An invalid deadline is left for the router to reject.
   const timeout = () => hasDeadline && { deadlineMs: Math.max(1, Math.min(limits.deadlineMs, leftMs())) };
-  for (let cursor: unknown; ; ) {
+  for (let cursor: unknown; ;) {
     const step = () => requestPage(read, { ...query, ...timeout(), partial: true, cursor });
     const reply = await steps.read(step, () => leftMs() > stepTuning.retryMs);
     if (reply.groups !== undefined || typeof reply.cursor !== "string") return reply;

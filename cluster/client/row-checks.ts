@@ -75,7 +75,7 @@ export async function completeCheck(
   report: (step: Step) => void,
 ): Promise<RowCheck> {
   const listed: Violation[] = [];
-  for (let from: string | null = null; ; ) {
+  for (let from: string | null = null; ;) {
     const { examined, violating, violations, cursor } = (await steps.read(() => ask(from))) as unknown as Step;
     listed.push(...violations.slice(0, maxListed - listed.length));
     report({ examined, violating, violations, cursor });

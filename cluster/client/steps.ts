@@ -57,7 +57,7 @@ export async function askRouter(
 ): Promise<Fields> {
   const { retryMs } = stepTuning;
   const endMs = performance.now() + Number(body.deadlineMs ?? limits.defaultDeadlineMs);
-  for (let attempt = body; ; ) {
+  for (let attempt = body; ;) {
     try {
       return await send(attempt);
     } catch (error) {

@@ -14,7 +14,7 @@ export async function allTables<L extends TableList>(ask: (body: object) => Prom
     if (!(error instanceof FaultError) || error.code !== "TOO_LARGE") throw error;
   }
   const tables: unknown[] = [];
-  for (let after = ""; ; ) {
+  for (let after = ""; ;) {
     const page = await ask({ after });
     tables.push(...page.tables);
     if (page.next === undefined) return { ...page, tables };

@@ -217,7 +217,7 @@ export class Table<Doc extends object = Fields> {
         () => mayRepeat,
       );
     try {
-      for (let next: Promise<Fields> | undefined = read(options); next !== undefined; ) {
+      for (let next: Promise<Fields> | undefined = read(options); next !== undefined;) {
         const reply: Fields = await next;
         const { rows, cursor } = reply as unknown as Page<Doc>;
         if (maxRows !== undefined) maxRows -= rows.length;

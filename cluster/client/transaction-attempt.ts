@@ -191,7 +191,7 @@ export class Attempt {
     this.checkOpen();
     await this.priority?.reserve([{ table, range: rangeOf(options), exclusive: false }]);
     const range = await this.track(this.reads.openRange(table, options));
-    for (let { cursor } = options, rowsLeft = maxRows; ; ) {
+    for (let { cursor } = options, rowsLeft = maxRows; ;) {
       const scan = withoutUndefined({ ...options, cursor, limit: pageLimit(options.limit, rowsLeft) });
       const page = await this.track(this.readPage(range, scan, writes));
       cursor = page.cursor;

@@ -5,11 +5,10 @@ export function packageVersion(): string {
   return "0.5.0";
 }
 
-const oldestNode = [20, 19] as const;
+const oldestNode = 26;
 
 /** Returns an error message if Node is too old; an old version would otherwise start and fail later. */
 export function nodeVersionError(running: string = process.versions.node): string | undefined {
-  const [major = 0, minor = 0] = running.split(".").map(Number);
-  const isNewEnough = major > oldestNode[0] || (major === oldestNode[0] && minor >= oldestNode[1]);
-  return isNewEnough ? undefined : `Node ${oldestNode.join(".")} or newer is needed, and this is ${running}`;
+  const isNewEnough = Number.parseInt(running, 10) >= oldestNode;
+  return isNewEnough ? undefined : `Node ${oldestNode} or newer is needed, and this is ${running}`;
 }

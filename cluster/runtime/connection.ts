@@ -109,7 +109,7 @@ async function connectRetrying(
   retryMs: number,
 ): Promise<NatsConnection> {
   const endMs = performance.now() + retryMs;
-  for (let rejections = 0; ; ) {
+  for (let rejections = 0; ;) {
     try {
       return await connectNats(options, reading);
     } catch (error) {

@@ -10,13 +10,11 @@ import type { StoreFiles, StoreStats } from "./node-store.js";
 import type { Layer } from "./overlay.js";
 import type { Loader } from "./prefetcher.js";
 import type { StoredKeys } from "./reads.js";
-import type { Zstd } from "./zstd.js";
 
 /** What the successive engines of a store have in common. */
 export interface StoreContext {
   readonly dir: string;
   readonly io: IoAccount;
-  readonly zstd: Zstd;
   onDamage(why: Fault): void;
 }
 

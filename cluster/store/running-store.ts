@@ -20,6 +20,7 @@ import type { NodeStore, Snapshot } from "./node-store.js";
 import { Layer } from "./overlay.js";
 import { Prefetcher } from "./prefetcher.js";
 import { getIn, rangeIn, walkIn } from "./reads.js";
+import { zstd } from "./zstd.js";
 
 /**
  * Maximum delay before buffered commits are flushed. A flush costs a sync, so larger ones are cheaper and write hot rows
@@ -264,7 +265,7 @@ export function runStore(
       io: () => io.counters(),
       budget: io.budget,
       needsBackpressure,
-      compression: context.zstd,
+      compression: zstd,
       freeBytes,
       space,
     },

@@ -15,7 +15,6 @@ import { IoAccount, IoBudget } from "./io.js";
 import type { LmdbOptions } from "./lmdb/open.js";
 import type { NodeStore } from "./node-store.js";
 import { type Sizing, sizingFor } from "./rocksdb/tuning.js";
-import { loadZstd } from "./zstd.js";
 
 export type { NodeStore, Snapshot, StoreStats } from "./node-store.js";
 
@@ -46,7 +45,7 @@ export async function openStore(
     const unmarked = checkMark(dir);
     if (!unmarked.ok) return unmarked;
     const io = new IoAccount(IoBudget.of(options.backgroundBytesPerSecond));
-    return await openEngine({ dir, io, zstd: await loadZstd(), onDamage: () => undefined }, drawId, options);
+    return await openEngine({ dir, io, onDamage: () => undefined }, drawId, options);
   } catch (error) {
     const unmarked = checkMark(dir);
     if (!unmarked.ok) return unmarked;
@@ -81,7 +80,7 @@ async function loadRocksDb(): Promise<Result<typeof import("./rocksdb/open.js")>
     return ok(await import("./rocksdb/open.js"));
   } catch (error) {
     const why = error instanceof Error ? error.message.split("\n")[0] : error;
-    const remedy = "use Node 22 or newer, on Linux with glibc 2.34 or newer, and install again without --omit=optional";
+    const remedy = "use Linux with glibc 2.34 or newer, and install again without --omit=optional";
     return fail("CONFIG", `RocksDB cannot be loaded (${why}); ${remedy}`);
   }
 }

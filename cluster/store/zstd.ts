@@ -1,38 +1,23 @@
-// Zstandard (RFC 8878) as WebAssembly. Node 20 has none built in.
+// Zstandard (RFC 8878), for copied blocks and the rows that release 0.4 stored.
 
-import { createRequire } from "node:module";
-import { type Bytes, emptyBytes } from "../../src/base/kernel/bytes.js";
+import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
 
-export interface Zstd {
-  compress(bytes: Bytes): Bytes;
+const params = { [constants.ZSTD_c_compressionLevel]: 1 };
+/** A result keeps its whole output buffer alive, so that buffer is sized by the frame. */
+const usualRatio = 4;
+
+export const zstd = {
+  /** The frame states its size, which nodes of release 0.4 need. */
+  compress: (bytes: Bytes): Bytes => zstdCompressSync(bytes, { params, pledgedSrcSize: bytes.length }),
+
   /** Undefined if the frame is invalid. Only rows in LMDB have a dictionary. */
-  expand(frame: Bytes, dictionary?: Bytes): Bytes | undefined;
-}
-
-const level = 1;
-
-/** Initialising the package again would invalidate its contexts, and a thread may load this module more than once. */
-const loading = Symbol.for("foreshard.zstd");
-
-export function loadZstd(): Promise<Zstd> {
-  const thread: typeof globalThis & { [loading]?: Promise<Zstd> } = globalThis;
-  thread[loading] ??= load();
-  return thread[loading];
-}
-
-async function load(): Promise<Zstd> {
-  // The package reads an adjacent file, so it must not be bundled.
-  const library: typeof import("@bokuweb/zstd-wasm") = createRequire(import.meta.url)("@bokuweb/zstd-wasm");
-  await library.init();
-  const [encoder, decoder] = [library.createCCtx(), library.createDCtx()];
-  return {
-    compress: (bytes) => library.compressUsingDict(encoder, bytes, emptyBytes, level),
-    expand(frame, dictionary = emptyBytes) {
-      try {
-        return library.decompressUsingDict(decoder, frame, dictionary);
-      } catch {
-        return undefined;
-      }
-    },
-  };
-}
+  expand(frame: Bytes, dictionary?: Bytes): Bytes | undefined {
+    const chunkSize = Math.max(constants.Z_MIN_CHUNK, usualRatio * frame.length);
+    try {
+      return zstdDecompressSync(frame, { chunkSize, ...(dictionary && { dictionary }) });
+    } catch {
+      return undefined;
+    }
+  },
+};

@@ -3,7 +3,7 @@
 ARG NATS_VERSION=2.15.1
 FROM nats:${NATS_VERSION}-alpine AS nats
 
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /build
 COPY package.json package-lock.json ./
 COPY tools/api-reference/package.json tools/api-reference/
@@ -11,7 +11,7 @@ RUN npm ci --workspaces=false --no-audit --no-fund
 COPY . .
 RUN npm run build && npm prune --workspaces=false --omit=dev --no-audit --no-fund && rm -rf node_modules/@eplightning
 
-FROM node:24-bookworm-slim
+FROM node:26-bookworm-slim
 WORKDIR /opt/foreshard
 COPY --from=build /build/package.json ./
 COPY --from=build /build/node_modules ./node_modules

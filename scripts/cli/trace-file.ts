@@ -70,7 +70,7 @@ export async function readTrace(path: string): Promise<ReadonlyMap<string, Recor
 }
 
 async function bookOf(path: string, options: TraceOptions): Promise<TraceBuilder> {
-  for (let spelling: CellFormat = {}; ; ) {
+  for (let spelling: CellFormat = {}; ;) {
     const book = new TraceBuilder({ ...options, maxRows });
     const corrected = await fillBook(book, await watched(path), path, spelling);
     if (corrected === undefined && book.names().length === 0) throw bad(path, "it has no rows below its header");

@@ -96,7 +96,7 @@ export async function compare(
   };
   const bar = startShare(options.json !== true, `verifying ${table}`);
   try {
-    for (let before: readonly VerifyInfo[] = []; ; ) {
+    for (let before: readonly VerifyInfo[] = []; ;) {
       const lines = await ask(fragment, false);
       forgetMerged(before, lines, begun);
       before = lines;

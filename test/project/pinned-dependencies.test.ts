@@ -12,6 +12,8 @@ const read = (...path: string[]): string => readFileSync(join(root, ...path), "u
 const hiddenUses = {
   lmdb: "the header of its file is decoded",
   msgpackr: "its entry point without the addon must export the decoder, and share the addon with the main one",
+  "@harperfast/rocksdb-js": "its test for cached keys is called",
+  "@prometheus-io/client": "a method of its histogram is replaced",
   uplot: "files beside its entry point are served",
   "ical.js": "the raw values of its parser are read",
 };

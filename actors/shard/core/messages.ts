@@ -234,17 +234,7 @@ export function cancel(name: Timer): Effect {
 
 export type ReadPurpose = "confirmAppend" | "watch" | "scrub" | "logEnd" | "logStart" | "copyResume" | "catchUp";
 export type AskPurpose =
-  | "freshness"
-  | "digest"
-  | "position"
-  | "source"
-  | "chunk"
-  | "attach"
-  | "claims"
-  | "pull"
-  | "upload"
-  | "load"
-  | "lag";
+  "freshness" | "digest" | "position" | "source" | "chunk" | "attach" | "claims" | "pull" | "upload" | "load" | "lag";
 export type CommitPurpose = "indexing" | "copy" | "upload";
 
 /**

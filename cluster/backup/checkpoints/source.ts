@@ -87,7 +87,7 @@ export class BackupSource implements LoadSource {
       workers.signal?.throwIfAborted();
       if (!(await workers.areAvailable()))
         throw refusal(
-          "this backup holds files of RocksDB, which cannot be loaded here: use Node 22 or newer, on Linux",
+          "this backup holds files of RocksDB, which cannot be loaded here: use Linux with glibc 2.34 or newer",
         );
       const explained = explainFullDisk(error);
       const [first] = this.overlapping(range)[0]?.checkpoint.files.flatMap(({ parts }) => parts) ?? [];

@@ -107,7 +107,7 @@ export class ClusterCopy {
       const kept = saved !== undefined && saved.files.length < maxHistoryFiles ? saved : undefined;
       const written: Written[] = [];
       const rollups: string[] = [];
-      for (let after = kept?.position; !this.isClosed; ) {
+      for (let after = kept?.position; !this.isClosed;) {
         const reply = await withRetries(() => admin.planning("exportLoadHistory", { after }), supervisorAttempts);
         const { position, more, rollups: page } = historyPage.parse(reply);
         rollups.push(...page);

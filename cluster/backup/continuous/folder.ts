@@ -111,7 +111,7 @@ export async function inspectFiles(
 /** Returns the stored catalog, if any, once it has no writer. */
 async function awaitTurn(options: FolderOptions, clusterCreatedMs: number, fence: Fence): Promise<Catalog | undefined> {
   const { folder, signal, onWarning, onOtherWriter } = options;
-  for (let seen: { readonly version: string | undefined; readonly atMs: number } | undefined; ; ) {
+  for (let seen: { readonly version: string | undefined; readonly atMs: number } | undefined; ;) {
     const found = await readCatalog(folder, fence);
     if (found !== undefined && found.clusterCreatedMs !== clusterCreatedMs) throw otherCluster();
     if (found === undefined || found.isReleased === true || !isInBucket(folder)) return found;

@@ -39,7 +39,7 @@ async function caughtUp(folder: string, first: Catalog, atMs: number): Promise<C
   const endMs = (): number => clockTimeOf(catalog, catalog.coveredMs);
   if (atMs > endMs() + 2 * maxWaitMs) return catalog;
   const startMs = performance.now();
-  for (let changedMs = startMs; endMs() < atMs; ) {
+  for (let changedMs = startMs; endMs() < atMs;) {
     if (performance.now() > Math.min(changedMs + stalledMs, startMs + maxWaitMs)) break;
     await sleep(pollIntervalMs);
     const next = (await readCatalog(folder)) ?? catalog;

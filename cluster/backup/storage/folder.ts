@@ -21,7 +21,7 @@ export const folderStorage: Storage = {
   async *read(path, maxBytes) {
     const handle = await open(path, "r");
     try {
-      for (let left = maxBytes; left > 0; ) {
+      for (let left = maxBytes; left > 0;) {
         const buffer = Buffer.allocUnsafe(Math.min(left, chunkBytes));
         const { bytesRead } = await handle.read(buffer, 0, buffer.length, null);
         if (bytesRead === 0) return;

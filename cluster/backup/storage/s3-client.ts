@@ -74,8 +74,6 @@ export function statusOf(error: unknown): number | undefined {
 async function connect(): Promise<Connection> {
   const { env } = process;
   const encryption = new Encryption(env[keyVariable]);
-  // The pinned version runs on Node 20, and warns there only about later versions.
-  env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED = "true";
   const { S3 } = await import("@aws-sdk/client-s3");
   const isCustom = (env.AWS_ENDPOINT_URL_S3 ?? env.AWS_ENDPOINT_URL) !== undefined;
   const region = env.AWS_REGION ?? env.AWS_DEFAULT_REGION ?? (isCustom && !env.AWS_PROFILE ? "us-east-1" : undefined);

@@ -46,7 +46,7 @@ function hasUniqueIndex({ indexes = [] }: TableDifference["table"]): boolean {
 
 async function deleteRows(client: Client, name: string, ids: readonly string[]): Promise<void> {
   const table = client.table(name);
-  for (let at = 0, count = firstBatchRows; at < ids.length; ) {
+  for (let at = 0, count = firstBatchRows; at < ids.length;) {
     const keys = ids.slice(at, at + count).map(keyOfId);
     const startedMs = performance.now();
     await Promise.all(keys.map((key) => withRetries(() => table.delete(key, { deadlineMs }))));

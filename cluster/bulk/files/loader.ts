@@ -120,7 +120,7 @@ export class TableLoader {
       if (result !== undefined)
         await Promise.all([split(fragment, keys.slice(0, middle)), split(result.child, keys.slice(middle + 1))]);
     };
-    for (const todo = [allPositions]; ; ) {
+    for (const todo = [allPositions]; ;) {
       const next = await this.takeNext(todo);
       if (next === undefined) return;
       const pieces = Math.ceil(source.bytesIn(next.part) / targetFragmentBytes);
@@ -132,7 +132,7 @@ export class TableLoader {
   /** Removes the beginning of the first range, up to the end of its fragment. */
   private async takeNext(todo: PositionRange[]): Promise<{ fragment: Fragment; part: PositionRange } | undefined> {
     todo.sort((a, b) => compareBytes(a.from, b.from));
-    for (let range = todo[0]; range !== undefined; ) {
+    for (let range = todo[0]; range !== undefined;) {
       const fragment = await this.describe(range);
       // The router's view may be behind a split.
       const part = contains(fragment.range, range.from) ? intersect(fragment.range, range) : undefined;

@@ -45,7 +45,7 @@ export async function* rowsIn(
   ranges: readonly PositionRange[],
 ): AsyncGenerator<readonly CheckedRow[]> {
   for (const range of ranges)
-    for (let from: Position | undefined = range.from; from !== undefined; ) {
+    for (let from: Position | undefined = range.from; from !== undefined;) {
       const rest: PositionRange = { from, to: range.to };
       const { rows, next } = await source.use(rest, (sources) => workers.run("read", sources));
       await source.release({ from, to: next ?? range.to });

@@ -45,7 +45,7 @@ export class FileWorkers {
   /** Runs a transfer to its end, a slice at a time. */
   async transfer(slice: (maxBytes: number) => Promise<linkThread.Progress>, pace: Pacing | undefined): Promise<void> {
     const maxBytes = Math.min(maxSliceBytes, Math.ceil((pace?.bytesPerS ?? Number.POSITIVE_INFINITY) / slicesPerS));
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const progress = await unlessAborted(slice(maxBytes), this.signal);
       isDone = progress.isDone;
       await unlessAborted(Promise.resolve(pace?.spend(progress.bytes)), this.signal);

@@ -114,7 +114,7 @@ function angleOf(at: number): number {
 
 function drawArcs(pen: CanvasRenderingContext2D, arcs: readonly number[], middle: number, radius: number): void {
   pen.lineWidth = 7;
-  for (let from = 0; from < arcs.length; ) {
+  for (let from = 0; from < arcs.length;) {
     const owner = arcs[from] ?? -1;
     let to = from + 1;
     while (to < arcs.length && arcs[to] === owner) to++;

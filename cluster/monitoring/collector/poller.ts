@@ -93,7 +93,7 @@ export function createStatePoller(inbox: Inbox): StatePoller {
   /** Fetches all pages at one ledger sequence. Returns undefined if the sequence changes or a request fails. */
   async function fetchView(partition: number): Promise<ClusterView | undefined> {
     const pages: LocationPage[] = [];
-    for (let skip = 0; pages.length < maxPages; ) {
+    for (let skip = 0; pages.length < maxPages;) {
       const answer = await ask("view", { partition, seq: 0, skip });
       const page = decodeLocations(answer?.view);
       if (!page.ok || (pages[0] !== undefined && pages[0].seq !== page.value.seq)) return undefined;

@@ -1,7 +1,7 @@
-// Adapts prom-client to metrics whose values are kept elsewhere and read at each scrape.
+// Adapts the Prometheus client to metrics whose values are kept elsewhere and read at each scrape.
 // - Every scrape starts with a reset, so obsolete series disappear.
 
-import { Counter, Gauge, Histogram, type HistogramConfiguration, Registry } from "prom-client";
+import { Counter, Gauge, Histogram, type HistogramConfiguration, Registry } from "@prometheus-io/client";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -52,8 +52,8 @@ export function createMetricSet(): MetricSet {
   };
 }
 
-/** A pre-aggregated histogram; prom-client's own accepts only single observations. */
-class Counted extends Histogram {
+/** A pre-aggregated histogram; the library's own accepts only single observations. */
+class Counted extends Histogram<string> {
   private lines: { readonly buckets: Buckets; readonly labels: Labels }[] = [];
 
   constructor(private readonly spec: HistogramConfiguration<string>) {
@@ -69,7 +69,7 @@ class Counted extends Histogram {
     this.lines = [];
   }
 
-  /** Called by the registry of prom-client 15 to render the metric. */
+  /** Called by the library's registry to render the metric. */
   async getForPromString() {
     const { name, help } = this.spec;
     return {

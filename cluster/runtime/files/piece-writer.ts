@@ -29,7 +29,7 @@ export class PieceWriter {
   private unsyncedBytes = 0;
 
   async write(fd: number, piece: Bytes, offset: number): Promise<void> {
-    for (let done = 0; done < piece.length; ) done += fs.writeSync(fd, piece, done, piece.length - done, offset + done);
+    for (let done = 0; done < piece.length;) done += fs.writeSync(fd, piece, done, piece.length - done, offset + done);
     this.unsyncedBytes += piece.length;
     if (this.unsyncedBytes < syncBytes) return;
     this.unsyncedBytes = 0;

@@ -44,7 +44,7 @@ export class Upload {
 
   /** Asks all nodes in each round, because files expire on one that is not asked. */
   private async untilAll(request: FileRequest): Promise<void> {
-    for (let heardMs = performance.now(); performance.now() < heardMs + silenceMs; ) {
+    for (let heardMs = performance.now(); performance.now() < heardMs + silenceMs;) {
       const replies = await Promise.all(this.links.map((link) => ask(link, request).then(valueIn)));
       if (replies.every((reply) => reply === true)) return;
       if (replies.every((reply) => typeof reply === "boolean")) heardMs = performance.now();

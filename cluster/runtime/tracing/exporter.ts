@@ -4,7 +4,7 @@
 // - Shutdown flushes the remaining spans, with a short timeout.
 
 import type { TracerProvider } from "@opentelemetry/api";
-import type { SpanExporter } from "@opentelemetry/sdk-trace-base";
+import type { SpanExporter } from "@opentelemetry/sdk-trace";
 import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
 import type { Log } from "../../platform/log.js";
 
@@ -23,8 +23,7 @@ export interface ExporterSpec {
 }
 
 /** The tested versions; package.json has the same ranges. */
-const packages =
-  "@opentelemetry/sdk-trace-base@2 @opentelemetry/resources@2 @opentelemetry/exporter-trace-otlp-http@0.223";
+const packages = "@opentelemetry/sdk-trace@3 @opentelemetry/resources@3 @opentelemetry/exporter-trace-otlp-http@0.303";
 const sendEveryMs = 1000;
 const sendTimeoutMs = 5000;
 const shutdownTimeoutMs = 1000;
@@ -39,13 +38,14 @@ export async function checkExporter(): Promise<Result<void>> {
 export async function openExporter({ url, id, version, log }: ExporterSpec): Promise<Result<Exporter>> {
   const loaded = await load();
   if (!loaded.ok) return loaded;
-  const [{ BasicTracerProvider, BatchSpanProcessor }, { resourceFromAttributes }, { OTLPTraceExporter }] = loaded.value;
+  const [sdk, { resourceFromAttributes }, { OTLPTraceExporter }] = loaded.value;
   const sender = watched(new OTLPTraceExporter({ url: addressOf(url), timeoutMillis: sendTimeoutMs }), log);
-  const processor = new BatchSpanProcessor(sender, {
+  const processor = new sdk.BatchSpanProcessor({
+    exporter: sender,
     scheduledDelayMillis: sendEveryMs,
     exportTimeoutMillis: sendTimeoutMs,
   });
-  const provider = new BasicTracerProvider({
+  const provider = new sdk.TracerProvider({
     resource: resourceFromAttributes({
       "service.name": "foreshard",
       "service.version": version,
@@ -60,7 +60,7 @@ async function load() {
   try {
     return ok(
       await Promise.all([
-        import("@opentelemetry/sdk-trace-base"),
+        import("@opentelemetry/sdk-trace"),
         import("@opentelemetry/resources"),
         import("@opentelemetry/exporter-trace-otlp-http"),
       ]),

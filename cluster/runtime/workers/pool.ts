@@ -18,8 +18,7 @@ import type { Task } from "./compute.js";
 import { buffersIn } from "./transfer.js";
 
 export type ComputeOutcome =
-  | { readonly ok: true; readonly output: unknown }
-  | { readonly ok: false; readonly fault: Fault };
+  { readonly ok: true; readonly output: unknown } | { readonly ok: false; readonly fault: Fault };
 
 export interface Compute {
   run(job: string, input: unknown, done: (outcome: ComputeOutcome) => void): void;
@@ -96,7 +95,8 @@ export function createCompute(
       if ((cores < 1 || task.store !== undefined) && piscina.threads.length < bounds.threads)
         await Promise.race([previous, sleep(Math.min(maxWaitMs, threadStartCpuMs / cores), undefined, { ref: false })]);
       if (pool !== current) throw new Error("it could not be started");
-      return piscina.run(task, { transferList });
+      // Piscina derives this type from the wrong overload of `postMessage`.
+      return piscina.run(task, { transferList: transferList as never });
     });
     last = result.catch(() => undefined);
     result.then(

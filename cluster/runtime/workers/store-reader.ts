@@ -7,7 +7,7 @@ import { usesRocksDb } from "../../store/folder.js";
 import { IoBudget } from "../../store/io.js";
 import type { Layer } from "../../store/overlay.js";
 import { getIn, rangeIn, type StoredKeys, walkIn } from "../../store/reads.js";
-import { loadZstd } from "../../store/zstd.js";
+import { zstd } from "../../store/zstd.js";
 
 export interface StoreToRead {
   readonly dir: string;
@@ -38,7 +38,6 @@ export async function withStoreSnapshot(
   purpose: ReadPurpose,
 ): Promise<Result<unknown>> {
   try {
-    const zstd = await loadZstd();
     const run = (stored: StoredKeys, cleared: Layer): Result<unknown> => {
       port.postMessage("opened");
       const throttle = purpose === "compare" ? createThrottle(activity, stop) : undefined;
@@ -68,7 +67,7 @@ export async function withStoreSnapshot(
       if (purpose === "copy") throw new Error("a stored value is damaged");
       return Buffer.concat([stored, damaged]);
     };
-    return await (await import("../../store/lmdb/snapshot.js")).withSnapshot(dir, { zstd, spoiled }, run);
+    return await (await import("../../store/lmdb/snapshot.js")).withSnapshot(dir, { spoiled }, run);
   } finally {
     port.close();
   }

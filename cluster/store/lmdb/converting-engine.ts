@@ -187,7 +187,7 @@ export class ConvertingEngine implements Engine {
 
   /** Pauses for as long as a slice took, so that flushes have the store at least half of the time. */
   private async fill(copy: StagedCopy, minBytes: number): Promise<void> {
-    for (let waits = 0; !copy.isComplete && !this.host.isStopped(); ) {
+    for (let waits = 0; !copy.isComplete && !this.host.isStopped();) {
       if (this.freeBytes() < minBytes) throw new Error("the disk is nearly full");
       await copy.prepare();
       let startMs = 0;

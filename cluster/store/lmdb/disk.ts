@@ -32,7 +32,7 @@ export class Disk {
   constructor(readonly context: StoreContext) {
     this.db = openDatabase(context.dir);
     this.loader = new PageLoader(this.db, context, () => this.usedBytes);
-    this.decode = decoderOf(context.zstd, (key) => this.db.get(key));
+    this.decode = decoderOf((key) => this.db.get(key));
     this.measure();
   }
 

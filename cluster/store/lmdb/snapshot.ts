@@ -6,12 +6,10 @@ import { freeSpaceOf } from "../free-space.js";
 import { bookkeeping, unpackRedo } from "../identity.js";
 import { Layer } from "../overlay.js";
 import { type Bounds, type StoredKeys, withWalk } from "../reads.js";
-import type { Zstd } from "../zstd.js";
 import { withReadOnly } from "./file.js";
 import { decoderOf } from "./values.js";
 
 export interface SnapshotOptions {
-  readonly zstd: Zstd;
   /** Returns what a range read yields for a damaged value, or throws. */
   spoiled(stored: Buffer): Buffer;
 }
@@ -19,13 +17,13 @@ export interface SnapshotOptions {
 /** `cleared` has the deleted ranges whose keys are still stored. */
 export function withSnapshot<T>(
   dir: string,
-  { zstd, spoiled }: SnapshotOptions,
+  { spoiled }: SnapshotOptions,
   read: (keys: StoredKeys, cleared: Layer) => T,
 ): Promise<T> {
   return withReadOnly(dir, (db) => {
     const transaction = db.useReadTransaction();
     const readStored = (key: Buffer): Buffer | undefined => db.get(key, { transaction });
-    const decode = decoderOf(zstd, readStored);
+    const decode = decoderOf(readStored);
     const checkSpace = createSpaceCheck(dir);
     function get(key: Uint8Array): Uint8Array | undefined {
       const stored = readStored(bufferOf(key));

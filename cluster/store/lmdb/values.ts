@@ -4,7 +4,7 @@
 import { type Bytes, byteText, joinBytes } from "../../../src/base/kernel/bytes.js";
 import { bufferOf, checkedValue } from "../checksum.js";
 import { bookkeeping } from "../identity.js";
-import type { Zstd } from "../zstd.js";
+import { zstd } from "../zstd.js";
 
 const compressedMask = 0xffffffff;
 /** The keyspace and the table's prefix. */
@@ -14,7 +14,7 @@ const tableKeyBytes = 5;
 export type Decode = (key: Bytes, stored: Buffer) => Bytes | undefined;
 
 /** `readStored` returns a value with its checksum. */
-export function decoderOf(zstd: Zstd, readStored: (key: Buffer) => Buffer | undefined): Decode {
+export function decoderOf(readStored: (key: Buffer) => Buffer | undefined): Decode {
   const dictionaries = new Map<string, Bytes | undefined>();
   function dictionaryOf(table: Bytes): Bytes | undefined {
     if (!dictionaries.has(byteText(table))) {

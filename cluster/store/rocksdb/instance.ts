@@ -4,7 +4,13 @@
 
 import { existsSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { constants, RocksDatabase, type RocksDatabaseOptions, registryStatus, Transaction } from "#rocksdb";
+import {
+  constants,
+  RocksDatabase,
+  type RocksDatabaseOptions,
+  registryStatus,
+  Transaction,
+} from "@harperfast/rocksdb-js";
 import { allocate, type Bytes, emptyBytes } from "../../../src/base/kernel/bytes.js";
 import type { StoreEntry } from "../../../src/data/fragment/store.js";
 import { type KeyRange, keyBytes } from "../overlay.js";
@@ -78,6 +84,8 @@ const options: RocksDatabaseOptions = {
   compression: "lz4",
   disableWAL: true,
   arenaBlockSize: 65_536,
+  // Compactions then rewrite only a reference to a large row.
+  minBlobSize: 2048,
   // The store flushes sooner. This limit only bounds a large range deletion.
   writeBufferSize: 2 * tuning.maxFlushBytes,
   maxWriteBufferNumber: 4,

@@ -108,7 +108,7 @@ export class WriteLog {
 }
 
 function writeAll(fd: number, bytes: Bytes, position: number): void {
-  for (let done = 0; done < bytes.length; ) done += fs.writeSync(fd, bytes, done, bytes.length - done, position + done);
+  for (let done = 0; done < bytes.length;) done += fs.writeSync(fd, bytes, done, bytes.length - done, position + done);
 }
 
 /** It covers the offset, so that a record inside a stored value is not taken for one of the log. */

@@ -26,7 +26,7 @@ export async function exportLoadHistory(
   const { created, firstSeq, lastSeq } = stream.state;
   let seq = Math.max(0, firstSeq - 1, after?.created === created && after.seq <= lastSeq ? after.seq : 0);
   const rollups: string[] = [];
-  for (let bytes = 0; seq < lastSeq && bytes < rollupPageBytes && rollups.length < rollupsPerPage; ) {
+  for (let bytes = 0; seq < lastSeq && bytes < rollupPageBytes && rollups.length < rollupsPerPage;) {
     const found = await readMessage(inbox, log.stream, { seq: ++seq }, timeoutMs, true);
     if (found.kind === "unknown" || found.kind === "gone") return silent;
     if (found.kind === "none" || found.integrity === "damaged") continue;

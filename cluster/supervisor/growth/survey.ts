@@ -54,7 +54,7 @@ export async function readPlacement(inbox: Inbox): Promise<Placement> {
   const known = nodesReply.safeParse(await askCluster(inbox, "nodes", {}, callMs)).data;
   if (known === undefined) throw silent;
   const fragments: Placement["fragments"] = [];
-  for (let skip: number | null = 0; skip !== null; ) {
+  for (let skip: number | null = 0; skip !== null;) {
     const reply: unknown = await askCluster(inbox, "fragments", { skip }, callMs);
     const page = fragmentsReply.safeParse(reply).data;
     if (page === undefined) throw silent;

@@ -11,7 +11,7 @@ export interface MessageChannelEnd {
 
 export function endOfPort(port: MessagePort | Worker): MessageChannelEnd {
   return {
-    post: (message) => port.postMessage(message),
+    post: (message) => port.postMessage(message, []),
     on: (listener) => port.on("message", listener),
     off: (listener) => port.off("message", listener),
   };

@@ -34,7 +34,7 @@ export async function missingReplicas(inbox: Inbox, machines: readonly Inventory
 async function missingFragments(inbox: Inbox): Promise<string> {
   let closed = 0;
   let unready = 0;
-  for (let skip: number | null = 0; skip !== null; ) {
+  for (let skip: number | null = 0; skip !== null;) {
     const page: z.output<typeof fragmentsAnswer> | undefined = fragmentsAnswer.safeParse(
       await askCluster(inbox, "fragments", { skip }, requestTimeoutMs),
     ).data;

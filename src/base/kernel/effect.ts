@@ -78,9 +78,7 @@ export interface StreamState {
 }
 
 export type StreamOutcome =
-  | { readonly kind: "state"; readonly state: StreamState }
-  | { readonly kind: "gone" }
-  | { readonly kind: "unknown" };
+  { readonly kind: "state"; readonly state: StreamState } | { readonly kind: "gone" } | { readonly kind: "unknown" };
 
 export interface VersionSurvey {
   /** The processes that follow the stream, with their protocol versions; undefined if they could not be listed. */

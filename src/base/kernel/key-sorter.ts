@@ -77,7 +77,7 @@ function packed(texts: readonly string[]): Bytes {
 
 /** Reads byte strings that each follow their length, which is two big-endian bytes. */
 export function* unpacked(bytes: Bytes): Generator<Bytes> {
-  for (let at = 0; at + lengthBytes <= bytes.length; ) {
+  for (let at = 0; at + lengthBytes <= bytes.length;) {
     const end = at + lengthBytes + (((bytes[at] as number) << 8) | (bytes[at + 1] as number));
     yield bytes.subarray(at + lengthBytes, end);
     at = end;

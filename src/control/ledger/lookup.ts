@@ -48,7 +48,7 @@ export class FragmentIndex {
     }
     const lead = leadOf(position);
     let low = 0;
-    for (let high = leads.length; low < high; ) {
+    for (let high = leads.length; low < high;) {
       const middle = (low + high) >>> 1;
       if ((leads[middle] ?? 0) < lead) low = middle + 1;
       else high = middle;

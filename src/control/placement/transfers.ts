@@ -52,7 +52,7 @@ const parkedLookahead = 64;
 export function planTransfers(layout: Layout, goal: TransferGoal, limit: number, turn = limit): Step[] {
   const steps: Step[] = [];
   const search = new TransferSearch(layout, goal);
-  for (let before = -1; steps.length > before; ) {
+  for (let before = -1; steps.length > before;) {
     before = steps.length;
     for (const to of goal.receivers)
       for (let left = Math.min(turn, limit - steps.length); left > 0; left--) {

@@ -57,13 +57,7 @@ export interface Rejected {
 }
 
 export type FindingKind =
-  | "allOverloaded"
-  | "cannotSplit"
-  | "nowhere"
-  | "noCapacity"
-  | "noForecast"
-  | "budgetSpent"
-  | "tooHot";
+  "allOverloaded" | "cannotSplit" | "nowhere" | "noCapacity" | "noForecast" | "budgetSpent" | "tooHot";
 
 /** A condition to report to operators, whether or not an action addresses it. */
 export interface Finding {

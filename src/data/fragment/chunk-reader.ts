@@ -90,7 +90,7 @@ export function readChunks(
     return fail("UNAVAILABLE", `the local replica of fragment ${fragment} is incomplete or not at LSN ${lsn}`);
   const options = { maxBytes, indexingSteps, sealing: prefix === null ? undefined : { prefix, seal } };
   const chunks: ChunkContents[] = [];
-  for (let next: Bytes | null = cursor; next !== null && chunks.length < count; ) {
+  for (let next: Bytes | null = cursor; next !== null && chunks.length < count;) {
     const chunk = readChunkAt(store, replica, next, options, hash);
     chunks.push(chunk);
     next = chunk.nextCursor;

@@ -254,7 +254,7 @@ function createIncrementalHash(hash: Hash): IncrementalHash {
     if (at + 4 > block.length) fold();
     view.setUint32(at, bytes.length);
     at += 4;
-    for (let taken = 0; taken < bytes.length; ) {
+    for (let taken = 0; taken < bytes.length;) {
       if (at === block.length) fold();
       const more = Math.min(bytes.length - taken, block.length - at);
       block.set(more === bytes.length ? bytes : bytes.subarray(taken, taken + more), at);

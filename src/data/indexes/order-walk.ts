@@ -95,7 +95,7 @@ export class OrderWalk {
     const spansOf = (runs: readonly Run[]): StoreSpan[] =>
       runs.filter(hasKeys).map((run) => ({ ...spanOf(run, maxEntries, undefined, this.isReversed(run)), rows }));
     yield [...spansOf(this.runs), ...this.valuelessKeys().map((keys) => ({ ...spanOf(keys, 1), rows }))];
-    for (let run = this.runs.find((one) => this.branches(one)); run !== undefined; ) {
+    for (let run = this.runs.find((one) => this.branches(one)); run !== undefined;) {
       const inner = this.branch(run)?.inner ?? [];
       yield spansOf(inner);
       run = inner.find((one) => this.branches(one));

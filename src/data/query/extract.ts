@@ -173,7 +173,7 @@ class Cursor {
   /** Returns undefined if the string is not ASCII. */
   private ascii(length: number): string | undefined {
     let text = "";
-    for (const stop = this.at + length; this.at < stop; ) {
+    for (const stop = this.at + length; this.at < stop;) {
       const unit = this.byte();
       if (unit >= 0x80) return undefined;
       text += String.fromCharCode(unit);

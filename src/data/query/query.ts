@@ -7,21 +7,12 @@ import type { Position, PositionRange, RowKey, TenantKey } from "../table/table.
 
 /** A value inside a document. Numbers are finite; int64 outside ±2^53 is refused. */
 export type Value =
-  | null
-  | boolean
-  | number
-  | string
-  | Date
-  | Uint8Array
-  | readonly Value[]
-  | { readonly [field: string]: Value };
+  null | boolean | number | string | Date | Uint8Array | readonly Value[] | { readonly [field: string]: Value };
 export type Document = { readonly [field: string]: Value };
 
 /** `strong`: linearizable. `bounded`: at most `maxStaleMs` old. `any`: whatever the replica has. */
 export type ReadLevel =
-  | { readonly level: "strong" }
-  | { readonly level: "any" }
-  | { readonly level: "bounded"; readonly maxStaleMs: number };
+  { readonly level: "strong" } | { readonly level: "any" } | { readonly level: "bounded"; readonly maxStaleMs: number };
 
 export type Comparator = "eq" | "ne" | "lt" | "le" | "gt" | "ge";
 /** The segments of a dotted path such as `address.city`. Relative to an element of a list, [] is the element itself. */

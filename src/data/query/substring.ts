@@ -43,7 +43,7 @@ export class PartSearch {
   findIn(text: string): Uint8Array {
     const found = new Uint8Array(this.parts.length);
     for (let at = 0, state = root; ; state = this.next(state, text.charCodeAt(at++))) {
-      for (let part = this.longest[state] as number; part !== none && found[part] === 0; ) {
+      for (let part = this.longest[state] as number; part !== none && found[part] === 0;) {
         found[part] = 1;
         part = this.shorter[part] as number;
       }

@@ -31,7 +31,7 @@ export function simulate(automaton: Automaton, text: string, charge: (steps: num
   const { program, lookaheads } = automaton;
   const restarts = from === undefined && (program.startCond() & assertions.beginText) === 0;
   let entered = [program.start];
-  for (let at = from ?? 0; entered.length > 0; ) {
+  for (let at = from ?? 0; entered.length > 0;) {
     const codePoint = text.codePointAt(at);
     const active = new Set(entered);
     entered = restarts ? [program.start] : [];

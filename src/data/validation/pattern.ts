@@ -128,7 +128,7 @@ function widthOf(program: Program): number | undefined {
   if ((program.startCond() & assertions.beginText) === 0) return undefined;
   const seen = new Set<string>();
   let [width, visits] = [0, 0];
-  for (let entered = [program.start]; visits < maxVisits; ) {
+  for (let entered = [program.start]; visits < maxVisits;) {
     const name = entered.sort().join();
     if (seen.has(name)) return width;
     seen.add(name);

@@ -41,7 +41,7 @@ export class RuleExpander {
 
   private daysIn({ freq }: ICAL.Recur, parts: Parts, fromMs: number, toMs: number): number[] {
     const days: number[] = [];
-    for (let midnight = fromMs; midnight < toMs; ) {
+    for (let midnight = fromMs; midnight < toMs;) {
       this.spend(1);
       const day = new Date(midnight);
       const isInMonth = parts.BYMONTH?.includes(day.getUTCMonth() + 1) ?? true;

@@ -5,8 +5,7 @@ import { loadKinds } from "./kinds.js";
 
 /** `queries`: operations per second of any kind. `cpu`: a fraction of one core (0 to 1), charged at learned costs. */
 export type CapacityLimit =
-  | { readonly kind: "queries"; readonly perSecond: number }
-  | { readonly kind: "cpu"; readonly share: number };
+  { readonly kind: "queries"; readonly perSecond: number } | { readonly kind: "cpu"; readonly share: number };
 
 /** Costs are refitted once in this many intervals, because they change slowly and a fit takes a millisecond. */
 const fitEvery = 6;

@@ -139,7 +139,7 @@ export class DayPlanner {
     const top = withinBounds(conditions, Math.max(present, ...this.ceilings, ...this.floors));
     const growth = (top / conditions.least) ** (1 / (maxCounts - 3));
     const counts = [];
-    for (let count = conditions.least; count < top; ) {
+    for (let count = conditions.least; count < top;) {
       counts.push(count);
       const next = top - count < maxCounts - counts.length ? count + 1 : Math.ceil(count * growth);
       count = count < present ? Math.min(present, next) : next;
@@ -212,7 +212,7 @@ export class DayPlanner {
 
   private resizes(counts: readonly number[], present: number): PlannedResize[] {
     const resizes: { inSlots: number; nodes: number; load: number; isForStorage: boolean }[] = [];
-    for (let step = 0, from = present; step < this.steps; ) {
+    for (let step = 0, from = present; step < this.steps;) {
       const to = this.choices[step * maxCounts + from] ?? from;
       const inSlots = this.begins[step] ?? 0;
       const end = Math.min(this.horizon, inSlots + (to === from ? 1 : (this.durations[from * maxCounts + to] ?? 1)));
@@ -233,7 +233,7 @@ export class DayPlanner {
 /** Steps are single slots at first and around the time at which a node requested now would serve, and an hour at most. */
 function stepBegins(lead: number, horizon: number): Int32Array {
   const begins = [];
-  for (let slot = 0; slot < horizon; ) {
+  for (let slot = 0; slot < horizon;) {
     begins.push(slot);
     const distance = slot < lead ? Math.min(slot, lead - slot) : (slot - lead) / 2;
     slot += Math.min(12, Math.max(1, Math.floor(distance / 2)));

@@ -69,7 +69,7 @@ function encodeLink({ fragment, lsn, hash, from }: Link): Bytes {
 
 /** Ends early at a truncated summary. The results share memory with `page`. */
 export function* readSummaries(page: Bytes): Generator<Summary> {
-  for (let start = 0; start + at.rest <= page.length; ) {
+  for (let start = 0; start + at.rest <= page.length;) {
     const size = readUnsigned(page, start, 4);
     if (size < at.rest || start + size > page.length) return;
     const bytes = page.subarray(start, start + size);

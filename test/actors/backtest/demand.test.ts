@@ -1,7 +1,7 @@
 // Tests the conversion of recorded load to simulated demand, and the queueing model.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createDemand, type DemandOptions, shuffled } from "../../../actors/backtest/demand.js";
 import { simulateQueue } from "../../../actors/backtest/queue.js";
 
@@ -75,8 +75,8 @@ describe("backtest: demand", () => {
 describe("backtest: queue", () => {
   const rate = fc.double({ min: 0, max: 10_000, noNaN: true });
   const capacity = fc.double({ min: 1, max: 10_000, noNaN: true });
-  it("serves, queues or rejects every request, and bounds the queue by the maximum wait", () => {
-    fc.assert(
+  it("serves, queues or rejects every request, and bounds the queue by the maximum wait", async () => {
+    await fc.assert(
       fc.property(rate, capacity, fc.double({ min: 0.1, max: 1, noNaN: true }), (asked, there, share) => {
         const { backlog, refused } = simulateQueue(0, asked, there, share, 60);
         const served = asked * 60 - backlog - refused;
@@ -86,8 +86,8 @@ describe("backtest: queue", () => {
     );
   });
 
-  it("waits grow with the load and shrink with the capacity", () => {
-    fc.assert(
+  it("waits grow with the load and shrink with the capacity", async () => {
+    await fc.assert(
       fc.property(rate, rate, capacity, capacity, (one, other, low, high) => {
         const wait = (asked: number, there: number): number => simulateQueue(0, asked, there, 1, 60).p99Ms;
         const [less, more] = [Math.min(one, other), Math.max(one, other)];

@@ -1,7 +1,7 @@
 // Tests the rules of the node-count backtest: billing, overload, the optimum, the rivals and the recommendation.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { cheapestFixedSize, fixedRun, optimalRun } from "../../../actors/backtest/nodes/hindsight.js";
 import { type Scaler, type Scenario, simulate, storageNodesOf } from "../../../actors/backtest/nodes/model.js";
 import { recommend } from "../../../actors/backtest/nodes/recommendation.js";
@@ -53,7 +53,7 @@ describe("backtest: node counts", () => {
     assert.equal(tune(scenario, timetableVariants(scenario)).run.violations, 0);
   });
 
-  it("finds the optimum of all possible orders", () => {
+  it("finds the optimum of all possible orders", async () => {
     const loads = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 4, maxLength: 4 });
     const all = Array.from({ length: 3 ** 6 }, (_, code) =>
       [...code.toString(3).padStart(6, "0")].map((digit) => 2 + Number(digit)),
@@ -63,7 +63,7 @@ describe("backtest: node counts", () => {
       const runs = all.map((orders) => simulate(scenario, ordering(orders), 0)).filter((run) => run.violations === 0);
       assert.equal(optimalRun(scenario, 0).nodeHours, Math.min(...runs.map(({ nodeHours }) => nodeHours)));
     });
-    fc.assert(property, { numRuns: 15, seed: 1 });
+    await fc.assert(property, { numRuns: 15, seed: 1 });
   });
 
   it("tunes the timetable to the optimum of a repeating load, and Kubernetes to no worse than a fixed cluster", () => {

@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createMembers } from "../../../actors/forecaster/members.js";
 import { limits } from "../../../src/base/config/limits.js";
 import { pack } from "../../../src/base/kernel/msgpack.js";
@@ -328,10 +328,10 @@ describe("forecasters", () => {
 });
 
 describe("assignment of series to forecasters", () => {
-  it("is consistent, and reassigns only the series of a member that leaves", () => {
+  it("is consistent, and reassigns only the series of a member that leaves", async () => {
     const ids = fc.uniqueArray(fc.constantFrom("f1", "f2", "f3", "f4", "f5"), { minLength: 2 });
     const keys = Array.from({ length: 60 }, (_, index) => `${index * 16}/group${index % 7}`);
-    fc.assert(
+    await fc.assert(
       fc.property(ids, (alive) => {
         const seenBy = alive.map((self) => {
           const members = createMembers(self, testHash);

@@ -1,7 +1,7 @@
 // Tests the correction of forecasts by the load observed in the current slot.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { corrected } from "../../../actors/leader/planner/load-forecast.js";
 import { medianIndex, quantileCount } from "../../../src/prediction/forecast/quantiles.js";
 
@@ -41,9 +41,9 @@ describe("forecast correction", () => {
       assert.deepEqual(correct(0), { factor: 1, more: 0 });
   });
 
-  it("keeps loads finite and non-negative for any input", () => {
+  it("keeps loads finite and non-negative for any input", async () => {
     const load = fc.double({ min: 0, max: 1e9, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(
         load,
         load,

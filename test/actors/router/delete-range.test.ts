@@ -15,7 +15,7 @@ describe("deleteRange on a router", function () {
 
   function allSteps(body: Fields, table = "t"): number[] {
     const counts: number[] = [];
-    for (let cursor: unknown = null; counts.length === 0 || cursor !== null; ) {
+    for (let cursor: unknown = null; counts.length === 0 || cursor !== null;) {
       const reply = cluster.ok(table, "deleteRange", { ...body, cursor });
       counts.push(Number(reply.deleted));
       cursor = reply.cursor;

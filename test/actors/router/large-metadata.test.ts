@@ -54,7 +54,7 @@ describe("router: large metadata", () => {
     assert.deepEqual([...viewOf(world).order.values()], [ids]);
     assert.ok("fragments" in ask(world, "table", { name: "long" }));
     const listed: number[] = [];
-    for (let skip: unknown = 0; skip !== null; ) {
+    for (let skip: unknown = 0; skip !== null;) {
       const page = ask(world, "fragments", { skip });
       listed.push(...(page.fragments as { id: number }[]).map(({ id }) => id));
       skip = page.next;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { limits } from "../../../src/base/config/limits.js";
 import { compareBytes } from "../../../src/base/kernel/bytes.js";
 import { fault } from "../../../src/base/kernel/fault.js";
@@ -98,11 +98,11 @@ describe("router: scans", () => {
     assert.equal(filtered.asks.length, 4);
   });
 
-  it("gives every row of the range once and in order, over all pages and fragments, in both directions", () => {
+  it("gives every row of the range once and in order, over all pages and fragments, in both directions", async () => {
     const numbers = fc.uniqueArray(fc.integer({ min: -50, max: 50 }), { maxLength: 60 });
     const splits = fc.uniqueArray(fc.integer({ min: -50, max: 50 }), { maxLength: 6 });
     const bound = fc.option(fc.integer({ min: -60, max: 60 }), { nil: undefined });
-    fc.assert(
+    await fc.assert(
       fc.property(
         numbers,
         splits,

@@ -64,7 +64,7 @@ describe("a table with a schema", function () {
       assert.deepEqual(codes, new Set([end === "z" ? undefined : "BAD_DOCUMENT"]));
     }
     const counts: unknown[] = [];
-    for (let cursor: unknown; cursor !== null; ) {
+    for (let cursor: unknown; cursor !== null;) {
       const step = cluster.ok("slow", "checkSchema", { cursor: cursor ?? null });
       counts.push(step.examined);
       cursor = step.cursor;

@@ -1,7 +1,7 @@
 // The router's ordering of conflicting transactions, and its handling of timeouts and shutdown.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createRowQueues } from "../../../actors/router/transactions/row-queues.js";
 import type { RouterStop } from "../../../actors/router.js";
 import type { Op, OpResult } from "../../../src/data/query/exec.js";
@@ -124,37 +124,41 @@ describe("router: transactions", () => {
     assert.ok(!world.kernel.has("router"));
   });
 
-  it("grants rows exclusively and in order of arrival, without starvation", () => {
-    const wanted = fc.dictionary(fc.constantFrom("a", "b", "c", "d"), fc.boolean(), { minKeys: 1 });
-    fc.assert(
-      fc.property(fc.array(wanted, { maxLength: 20 }), fc.infiniteStream(fc.nat()), (all, choices) => {
-        const turns = createRowQueues<number>();
-        const clash = (one: number, other: number): boolean =>
-          Object.entries(all[one] ?? {}).some(([row, writes]) => {
-            const others = all[other]?.[row];
-            return others !== undefined && (writes || others);
+  it("grants rows exclusively and in order of arrival, without starvation", async () => {
+    const wanted = fc.dictionary(fc.constantFrom<string>("a", "b", "c", "d"), fc.boolean(), { minKeys: 1 });
+    await fc.assert(
+      fc.property(
+        fc.array(wanted, { maxLength: 20 }),
+        fc.iterator(fc.nat(), { minLength: Infinity }),
+        (all, choices) => {
+          const turns = createRowQueues<number>();
+          const clash = (one: number, other: number): boolean =>
+            Object.entries(all[one] ?? {}).some(([row, writes]) => {
+              const others = all[other]?.[row];
+              return others !== undefined && (writes || others);
+            });
+          const going = new Set<number>();
+          const gone = new Set<number>();
+          const go = (who: number): void => {
+            for (let before = 0; before < who; before++)
+              assert.ok(gone.has(before) || !clash(before, who), `${who} came before ${before}`);
+            going.add(who);
+          };
+          all.forEach((rows, who) => {
+            if (turns.enter(who, new Map(Object.entries(rows)))) go(who);
           });
-        const going = new Set<number>();
-        const gone = new Set<number>();
-        const go = (who: number): void => {
-          for (let before = 0; before < who; before++)
-            assert.ok(gone.has(before) || !clash(before, who), `${who} came before ${before}`);
-          going.add(who);
-        };
-        all.forEach((rows, who) => {
-          if (turns.enter(who, new Map(Object.entries(rows)))) go(who);
-        });
-        while (going.size > 0) {
-          const choice = choices.next().value;
-          // Occasionally cancel a waiting transaction.
-          const from = choice % 4 === 0 ? all.map((_, who) => who).filter((who) => !gone.has(who)) : [...going];
-          const who = from[choice % from.length] as number;
-          going.delete(who);
-          gone.add(who);
-          turns.leave(who).forEach(go);
-        }
-        assert.equal(gone.size, all.length);
-      }),
+          while (going.size > 0) {
+            const choice = choices.next().value ?? assert.fail();
+            // Occasionally cancel a waiting transaction.
+            const from = choice % 4 === 0 ? all.map((_, who) => who).filter((who) => !gone.has(who)) : [...going];
+            const who = from[choice % from.length] as number;
+            going.delete(who);
+            gone.add(who);
+            turns.leave(who).forEach(go);
+          }
+          assert.equal(gone.size, all.length);
+        },
+      ),
     );
   });
 });

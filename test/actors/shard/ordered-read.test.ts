@@ -81,7 +81,7 @@ describe("shard: ordered reads", () => {
         const size = { limit: pick(random, [3, 7, 100]), maxBytes: pick(random, [1000, 1e6]) };
         const found: string[] = [];
         let after: Place | undefined;
-        for (let isLast = false; !isLast && found.length <= rows.length; ) {
+        for (let isLast = false; !isLast && found.length <= rows.length;) {
           const op = top({
             ...options,
             ...size,

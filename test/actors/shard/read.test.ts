@@ -46,7 +46,7 @@ describe("shard: reads", () => {
     const filter = must(filterIn({ n: 999 }));
     const scan = { to: undefined, reverse: false, limit: 10, maxBytes: 1000, filter, fields: undefined };
     const found: number[] = [];
-    for (let from: Uint8Array | undefined = new Uint8Array(); from !== undefined; ) {
+    for (let from: Uint8Array | undefined = new Uint8Array(); from !== undefined;) {
       const result = n1.result(n1.exec({ op: "scan", ...scan, from, read: { level: "strong" } }));
       assert.ok(result?.op === "scan", JSON.stringify(result));
       found.push(result.rows.length);

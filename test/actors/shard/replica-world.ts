@@ -621,7 +621,7 @@ export function servingAlone(): { log: FakeLog; n1: Node; n2: Node; n3: Node } {
 /** Runs the copy to its end and returns the number of chunks requested. */
 export function finish(destination: Node, source: Node): number {
   let chunks = 0;
-  for (let idle = 0; idle < 10; ) {
+  for (let idle = 0; idle < 10;) {
     const answered = destination.letAnswer(source);
     chunks += answered;
     idle = answered > 0 ? 0 : idle + 1;

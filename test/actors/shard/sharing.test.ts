@@ -34,7 +34,7 @@ describe("shard: shared messages of the log", () => {
     n2.assign(1, "n1", ["n1"]);
     assert.deepEqual([n2.state, n2.lsn, n2.sees("a")], ["following", 15, { n: 15 }]);
     const seen: number[] = [];
-    for (let place = { afterLsn: 0, afterSeq: 0 }; place.afterLsn < 15; ) {
+    for (let place = { afterLsn: 0, afterSeq: 0 }; place.afterLsn < 15;) {
       n2.restart();
       const result = n2.result(n2.exec({ op: "changes", ...place, waitMs: 0, limit: 2, filter: undefined }));
       assert.ok(result?.op === "changes" && result.changes.length > 0);

@@ -1,7 +1,7 @@
 // Rate limiting of backups and restores, with a fake clock.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createRateLimiter, maxBurstMs, minWaitMs, type RateLimiterClock } from "../../../cluster/backup/rate-limit.js";
 
 interface MadeClock extends RateLimiterClock {
@@ -63,7 +63,7 @@ describe("backup rate limit", () => {
       minLength: 1,
     });
     await fc.assert(
-      fc.asyncProperty(arrivals, fc.integer({ min: 100, max: 5000 }), async (given, rate) => {
+      fc.property(arrivals, fc.integer({ min: 100, max: 5000 }), async (given, rate) => {
         const clock = madeClock();
         const pace = createRateLimiter(rate, clock);
         const done: { readonly atMs: number; readonly bytes: number }[] = [];

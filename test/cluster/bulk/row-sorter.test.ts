@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { CheckedRow } from "../../../cluster/bulk/row-check.js";
 import { RowSorter } from "../../../cluster/bulk/row-sorter.js";
 import { WriteOrder } from "../../../cluster/bulk/write-order.js";
@@ -23,9 +23,9 @@ async function collect(blocks: AsyncIterable<readonly CheckedRow[]>): Promise<Ch
 }
 
 describe("row sorter", () => {
-  it("equals a stable sort in memory, however many runs and merges it needs", () =>
-    fc.assert(
-      fc.asyncProperty(fc.array(fc.nat(20), { maxLength: 80, size: "max" }), async (keys) => {
+  it("equals a stable sort in memory, however many runs and merges it needs", async () => {
+    await fc.assert(
+      fc.property(fc.array(fc.nat(20), { maxLength: 80, size: "max" }), async (keys) => {
         const rows = rowsWith(keys);
         const sorter = new RowSorter(undefined, tiny);
         for (const row of rows) await sorter.add([row]);
@@ -36,7 +36,8 @@ describe("row sorter", () => {
         );
       }),
       { seed: 1, numRuns: 20, examples: [[[]]] },
-    ));
+    );
+  });
 
   it("names TMPDIR if it cannot write, but needs no space for the sorted start of a file", async () => {
     const { env } = process;

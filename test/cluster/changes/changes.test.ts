@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, readdir, rm, stat, truncate } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AckPolicy, connect as connectNats, type JsMsg, type NatsConnection } from "nats";
 import { type Client, type EmbeddedCluster, startCluster } from "../../../cluster/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
@@ -20,9 +20,9 @@ describe("the subject of a key", () => {
     assert.equal(changeSubject("users", ""), "foreshard.changes.users.%");
   });
 
-  it("is a valid NATS subject and unique to the key", () => {
+  it("is a valid NATS subject and unique to the key", async () => {
     const text = fc.string({ unit: "grapheme", maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(text, text, (one, other) => {
         assert.match(changeSubject("t", one), /^foreshard\.changes\.t\.[A-Za-z0-9%_-]+$/);
         if (one !== other) assert.notEqual(changeSubject("t", one), changeSubject("t", other));

@@ -34,7 +34,7 @@ describe("query endpoint", () => {
       );
       await new Promise((resolve) => setImmediate(resolve));
       // The server delivers the requests while this process is not reading.
-      for (const until = performance.now() + heldMs; performance.now() < until; );
+      for (const until = performance.now() + heldMs; performance.now() < until;);
       await service.close();
 
       const ends = await Promise.all(told);

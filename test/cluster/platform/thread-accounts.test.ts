@@ -25,7 +25,7 @@ describe("the CPU time of a shared thread", () => {
     a.charge(1);
     b.charge(3);
     runNs += 4e6;
-    for (const since = process.cpuUsage(); process.cpuUsage(since).user === 0; );
+    for (const since = process.cpuUsage(); process.cpuUsage(since).user === 0;);
     const { own, sharedThread } = gauge.take();
     assert.ok(own > 0);
     assert.deepEqual(sharedThread, { nodes: 2, used: 4 * own });

@@ -49,7 +49,7 @@ export class DamagingProxy {
     let pending = Buffer.alloc(0);
     this.sockets.add(from);
     from.on("error", () => undefined).on("close", () => to.end());
-    from.on("data", (chunk) => {
+    from.on("data", (chunk: Buffer) => {
       pending = Buffer.concat([pending, chunk]);
       const complete = this.tamperWithAll(pending, isToServer);
       to.write(pending.subarray(0, complete));
@@ -59,7 +59,7 @@ export class DamagingProxy {
 
   /** Returns the length of the complete lines and messages. */
   private tamperWithAll(bytes: Buffer, isToServer: boolean): number {
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const start = bytes.indexOf("\n", at) + 1;
       if (start === 0) return at;
       const [verb = "", subject = "", ...rest] = bytes.toString("latin1", at, start - 2).split(" ");

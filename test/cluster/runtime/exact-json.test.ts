@@ -1,7 +1,7 @@
 // Exact JSON: whatever a reply contains can be sent back, and means the same.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { rowOf } from "../../../actors/router/rows.js";
 import { type BodyEncoding, decodeBody, encodeAnswer } from "../../../cluster/runtime/body.js";
 import { toHex } from "../../../src/base/kernel/bytes.js";
@@ -47,12 +47,12 @@ function readAndWrittenBack(stored: WriteStep, form?: BodyEncoding): WriteStep {
 }
 
 describe("exact JSON", () => {
-  it("stores the same key and the same bytes when a row is read and written back", () => {
+  it("stores the same key and the same bytes when a row is read and written back", async () => {
     const property = fc.property(keyValues, keyValues, documents, (partition, sort, doc) => {
       const stored = putOf({ key: [partition, sort], doc });
       assert.deepEqual(hexOf(readAndWrittenBack(stored)), hexOf(stored));
     });
-    fc.assert(property, options);
+    await fc.assert(property, options);
   });
 
   it("keeps what ordinary JSON loses, and fields that look like its own", () => {
@@ -67,13 +67,13 @@ describe("exact JSON", () => {
     assert.deepEqual(hexOf(putOf(negative)), hexOf(putOf({ key: [0, 0], doc: { n: 0 } })));
   });
 
-  it("finds a row by a value that a reply contained", () => {
+  it("finds a row by a value that a reply contained", async () => {
     const property = fc.property(values, (given) => {
       const doc = decodeDocument(putOf({ key: [1, 1], doc: { v: given } }).document);
       const { v } = fieldsOf(sentBack({ group: doc }).group);
       const query = must(decodeQuery("scan", { filter: { v: { eq: v } } }, table, hash));
       assert.ok(query.op === "scan" && query.filter !== undefined && matches(query.filter, doc));
     });
-    fc.assert(property, options);
+    await fc.assert(property, options);
   });
 });

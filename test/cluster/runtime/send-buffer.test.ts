@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SendBuffer } from "../../../cluster/runtime/send-buffer.js";
 
 describe("send buffer", () => {
-  it("returns what was added, and never overwrites it", () => {
+  it("returns what was added, and never overwrites it", async () => {
     const bytes = fc.nat(150_000).map((size) => Buffer.alloc(size, size % 251));
     const batches = fc.array(fc.array(fc.oneof(fc.string({ unit: "binary" }), bytes)));
     const keeps = fc.property(batches, (given) => {
@@ -22,7 +22,7 @@ describe("send buffer", () => {
         given.map((parts) => Buffer.concat(parts.map((part) => Buffer.from(part)))),
       );
     });
-    fc.assert(keeps, { seed: 1, numRuns: 50 });
+    await fc.assert(keeps, { seed: 1, numRuns: 50 });
   });
 
   it("reuses its block, but not while it holds unsent bytes", () => {

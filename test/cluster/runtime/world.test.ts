@@ -5,7 +5,7 @@ import { seededRandom } from "../../../src/base/kernel/random.js";
 import { options, WorldBench } from "./support.js";
 
 function work(ms: number): void {
-  for (const endMs = performance.now() + ms; performance.now() <= endMs; );
+  for (const endMs = performance.now() + ms; performance.now() <= endMs;);
 }
 
 describe("a host's event loop", () => {

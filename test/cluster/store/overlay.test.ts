@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Layer, lookUp } from "../../../cluster/store/overlay.js";
 import type { Bounds } from "../../../cluster/store/reads.js";
 import { rangeIn } from "../../../cluster/store/reads.js";
@@ -41,10 +41,10 @@ describe("a layer of buffered commits", () => {
     assert.deepEqual(read, [[Buffer.of(1), Buffer.of(3)]]);
   });
 
-  it("returns the latest value and never changes one that it has returned", () => {
+  it("returns the latest value and never changes one that it has returned", async () => {
     const action = fc.constantFrom("row", "value", "delete", "read", "read", "recycle");
     const steps = fc.array(fc.tuple(action, fc.nat(2), fc.uint8Array({ maxLength: 10 })), { minLength: 50 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (list) => {
         let layer = new Layer();
         const model = new Map<number, Bytes | undefined>();

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtemp, readFile, rm, truncate, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { open } from "lmdb";
 import { checkedValue, withChecksum } from "../../../cluster/store/checksum.js";
 import { bookkeeping, packRedo } from "../../../cluster/store/identity.js";
@@ -124,8 +124,8 @@ describe("a store on LMDB", () => {
     }
   });
 
-  it("detects every flipped bit, and a value stored under the wrong key", () => {
-    fc.assert(
+  it("detects every flipped bit, and a value stored under the wrong key", async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 40 }),
         fc.uint8Array({ maxLength: 60 }),
@@ -277,7 +277,7 @@ function onAnyEngine(opened: (dir: string) => Promise<NodeStore>): void {
     );
     const store = await opened(await folder());
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
         store.commit([], [{ from: Uint8Array.of(0x20), to: Uint8Array.of(0x21) }]);
         const model = new Map<string, string>();
         const inOrder = (from: string, to: string): [string, string][] =>

@@ -12,8 +12,8 @@ describe("the Node version", () => {
   it("must satisfy the package's minimum", async () => {
     const { engines } = JSON.parse(await readFile("package.json", "utf8")) as { engines: { node: string } };
     const oldest = engines.node.replace(">=", "");
-    for (const good of [`${oldest}.0`, "22.0.0", "24.1.2"]) strictEqual(nodeVersionError(good), undefined, good);
-    for (const old of ["18.20.8", "20.18.3"])
+    for (const good of [`${oldest}.0.0`, "26.15.1", "28.1.2"]) strictEqual(nodeVersionError(good), undefined, good);
+    for (const old of ["8.17.0", "20.19.0", "24.16.0"])
       match(nodeVersionError(old) ?? "", new RegExp(`${oldest} or newer.*${old}`));
   });
 });
@@ -166,8 +166,8 @@ describe("start options", () => {
     });
   }
 
-  it("never throws on any input", () => {
-    fc.assert(
+  it("never throws on any input", async () => {
+    await fc.assert(
       fc.property(
         fc.dictionary(fc.constantFrom("nodes", "port", "zones", "users", "durability", "replicas"), fc.anything()),
         (chosen) => {

@@ -105,18 +105,6 @@ describe("package", function () {
     );
   });
 
-  it("bundles nats-server, which npm would omit on Node 20", async () => {
-    const binary = join(
-      project.installed,
-      "node_modules",
-      "@eplightning",
-      "nats-server-linux-x64",
-      "bin",
-      "nats-server",
-    );
-    assert.match(await project.run(binary, ["--version"]), /nats-server: v2\./);
-  });
-
   it("is built in a clone by the script that npm runs for a git URL", async function () {
     this.timeout(300_000);
     const clone = join(project.folder, "clone");

@@ -35,8 +35,6 @@ export class Project {
     const { dependencies, optionalDependencies } = await project.manifest();
     // The application provides Node's types, as any TypeScript project does.
     for (const name of [...Object.keys({ ...dependencies, ...optionalDependencies }), "@types/node"]) {
-      // As on Node 20, only the package's own copies of these exist.
-      if (/nats-server|rocksdb/.test(name)) continue;
       const place = join(folder, "node_modules", name);
       await mkdir(dirname(place), { recursive: true });
       await symlink(join(root, "node_modules", name), place);

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { SourceRow } from "../../../cluster/bulk/row-check.js";
 import { createRowCheck } from "../../../cluster/bulk/row-check.js";
 import type { KeyTypeName, Row, TableInfo } from "../../../cluster/client/index.js";
@@ -103,7 +103,7 @@ describe("export, then import", () => {
     it(`gives the same rows through ${form}`, async () => {
       const hash = await loadHash();
       await fc.assert(
-        fc.asyncProperty(cases, fc.boolean(), async ({ table, rows }, isFile) => {
+        fc.property(cases, fc.boolean(), async ({ table, rows }, isFile) => {
           const check = createRowCheck(table, hash, "f");
           const stored = rows.map((row) => ({ ...check({ ...row, number: 1 }), doc: row.doc }));
           const read = await rowsIn(textOf(linesFor(table), rows), table, /CSV|TSV/.test(form), isFile);

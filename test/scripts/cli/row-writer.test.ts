@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { boundsOf } from "../../../cluster/bulk/fragment-map.js";
 import type { CheckedRow } from "../../../cluster/bulk/row-check.js";
 import { createRowWriter, type RowWriter, type RowWriterOptions } from "../../../cluster/bulk/row-writer.js";
@@ -221,8 +221,8 @@ describe("import: bookkeeping", () => {
     assert.ok(bound !== undefined && Buffer.compare(below, bound) < 0 && Buffer.compare(bound, above) <= 0);
   });
 
-  it("detects duplicate keys", () => {
-    fc.assert(
+  it("detects duplicate keys", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.bigInt({ min: 0n, max: 5000n }), { maxLength: 9000 }), (hashes) => {
         const seen = createSeenKeys();
         const known = new Set<bigint>();

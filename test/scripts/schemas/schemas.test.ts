@@ -1,7 +1,7 @@
 // The published JSON Schemas are current, and agree with the decoders. test/e2e/plain checks real messages.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { schemaDocuments } from "../../../scripts/schemas/documents.js";
 import { decodeBody, type OperationName } from "../../../src/api/protocol/operations.js";
 import { decodeQuery } from "../../../src/data/query/decode.js";
@@ -21,12 +21,12 @@ describe("JSON Schemas", () => {
       assert.ok(JSON.stringify(published(file)) === JSON.stringify(document), `${file} is outdated`);
   });
 
-  it("accept every document and filter", () => {
+  it("accept every document and filter", async () => {
     const property = fc.property(documents, filters, (doc, filter) => {
       const request = JSON.parse(JSON.stringify(toExactJson({ key, doc, if: encodeFilter(filter) })));
       assert.equal(schemaError("data.json", "putRequest", request), undefined);
     });
-    fc.assert(property, { seed: 39, numRuns: 200 });
+    await fc.assert(property, { seed: 39, numRuns: 200 });
   });
 
   it("reject data requests that the decoders reject", () => {

@@ -117,10 +117,16 @@ export function override(target: object, values: object): () => void {
   return () => void Object.assign(target, before);
 }
 
+/** Counted here, because Node does not list every file operation as an active resource. */
+let queuedOperations = 0;
+
 /** Waits until no continuation or file operation is pending. */
 async function drain(): Promise<void> {
   do await timers.setImmediate();
-  while (process.getActiveResourcesInfo().some((name) => name.startsWith("FSReq") || name.endsWith("CloseReq")));
+  while (
+    queuedOperations > 0 ||
+    process.getActiveResourcesInfo().some((name) => name.startsWith("FSReq") || name.endsWith("CloseReq"))
+  );
 }
 
 type Operation = (...args: unknown[]) => Promise<unknown>;
@@ -145,7 +151,8 @@ function serialFiles(): object {
   const queued = (target: object, name: string): Operation => {
     const operation: Operation = Reflect.get(target, name);
     return (...args) => {
-      const result = last.then(() => operation.apply(target, args));
+      queuedOperations++;
+      const result = last.then(() => operation.apply(target, args)).finally(() => queuedOperations--);
       last = result.catch(() => undefined);
       return result;
     };

@@ -61,7 +61,7 @@ export async function loadRows(cleanup: Cleanup, subject: Subject, options: Larg
 
 async function bulkLoad(cleanup: Cleanup, subject: Subject, to: number, seconds: number): Promise<LoadRates["bulk"]> {
   const file = join(await temporaryFolder(cleanup), "orders.jsonl");
-  for (let row = 0; row < to; ) {
+  for (let row = 0; row < to;) {
     let lines = "";
     for (const end = Math.min(to, row + rowsPerWrite); row < end; row++)
       lines += `${subject.lineOf(orderKeyOf(row), orderOf(row))}\n`;

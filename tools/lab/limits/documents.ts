@@ -68,7 +68,7 @@ const widthStarts = [0, 0x80, 0x800, 0x10000, 0x110000];
 /** Well-formed text of exactly `bytes` bytes that contains none of the characters in `excluded`. */
 export function unicodeText(random: Random, bytes: number, excluded = ""): string {
   let text = "";
-  for (let left = bytes; left > 0; ) {
+  for (let left = bytes; left > 0;) {
     const character = random.below(8) === 0 ? pick(random, specialCharacters) : anyCharacter(random);
     const size = Buffer.byteLength(character);
     if (size > left || !character.isWellFormed() || excluded.includes(character)) continue;

@@ -25,7 +25,7 @@ export async function growUniqueValues(context: Context): Tables {
   ]) {
     const { key, doc } = table.row(noContents, {}, keyText(context.random, limits.keyBytes));
     await table.put({ key, doc });
-    for (let values: string[] = []; values.length <= limits.batchOps; ) {
+    for (let values: string[] = []; values.length <= limits.batchOps;) {
       const append = times(perWrite, () => keyText(context.random, bytes));
       values = [...values, ...append];
       const write = table.write([{ key, doc: { ...doc, values } }], (rows, options) =>

@@ -15,7 +15,7 @@ export interface ByteRange {
 /** Returns the byte ranges of the payloads, stopping at the first incomplete record. */
 export function messageRanges(block: Buffer): readonly ByteRange[] {
   const stretches: ByteRange[] = [];
-  for (let at = 0; at + headBytes + checksumBytes <= block.length; ) {
+  for (let at = 0; at + headBytes + checksumBytes <= block.length;) {
     const length = block.readUInt32LE(at) & lengthMask;
     const from = at + headBytes + block.readUInt16LE(at + headBytes - 2);
     const to = at + length - checksumBytes;

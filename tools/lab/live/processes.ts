@@ -32,7 +32,7 @@ export async function processTreeOf(root: number): Promise<readonly ProcessInfo[
   const lines = allProcesses();
   const family = new Set([root]);
   // A child may be listed before its parent, so iterate to a fixed point.
-  for (let before = 0; before !== family.size; ) {
+  for (let before = 0; before !== family.size;) {
     before = family.size;
     for (const { pid, parent } of lines) if (family.has(parent)) family.add(pid);
   }

@@ -9,9 +9,7 @@ import { subjects } from "../../../src/base/names/subjects.js";
 
 /** The outcome of one request. `nobody`: no responders. `silence`: timeout. */
 export type AttemptOutcome =
-  | { readonly kind: "answer"; readonly body: unknown }
-  | { readonly kind: "nobody" }
-  | { readonly kind: "silence" };
+  { readonly kind: "answer"; readonly body: unknown } | { readonly kind: "nobody" } | { readonly kind: "silence" };
 
 /** Cluster address and credentials. */
 export interface Login {
@@ -58,7 +56,7 @@ export async function openQueryClient(
     async cluster(op, body, shape, limitMs = clusterLimitMs) {
       const endMs = performance.now() + limitMs;
       const tryMs = "deadlineMs" in body && typeof body.deadlineMs === "number" ? body.deadlineMs + 500 : clusterTryMs;
-      for (let why = "no answer"; ; ) {
+      for (let why = "no answer"; ;) {
         const outcome = await ask(nats, subjects.cluster(op), body, tryMs);
         if (outcome.kind === "answer") {
           const refused = faultAnswer.safeParse(outcome.body);

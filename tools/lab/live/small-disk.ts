@@ -31,7 +31,7 @@ export class SmallDisk {
       // Use successively smaller writes to fill the last page.
       for (let piece = 16 * MiB; piece >= 4_096; piece /= 16) {
         const chunk = Buffer.alloc(piece);
-        for (let isFull = false; !isFull; ) {
+        for (let isFull = false; !isFull;) {
           const { bytesWritten } = await file.write(chunk).catch(() => ({ bytesWritten: 0 }));
           bytes += bytesWritten;
           isFull = bytesWritten < piece;

@@ -6,6 +6,5 @@ import { runInNewContext } from "node:vm";
 
 const intervalMs = 20_000;
 
-// Node 20 does not accept this flag in NODE_OPTIONS.
 setFlagsFromString("--expose-gc");
 setInterval(runInNewContext("gc"), intervalMs).unref();

@@ -5,13 +5,7 @@
 import { quantile } from "../live/figures.js";
 
 export type Resource =
-  | "memory MiB"
-  | "descriptors"
-  | "connections"
-  | "consumers"
-  | "streams"
-  | "disk MiB"
-  | "history MiB";
+  "memory MiB" | "descriptors" | "connections" | "consumers" | "streams" | "disk MiB" | "history MiB";
 
 export interface Sample {
   /** Time since the start of the run. */

@@ -150,7 +150,7 @@ async function readStream({ servers, user, pass }: Login, stream: string): Promi
   try {
     const consumer = await nats.jetstream({ domain: "changes" }).consumers.get(stream);
     const entries: FeedEntry[] = [];
-    for (let count = 1; count > 0; ) {
+    for (let count = 1; count > 0;) {
       count = 0;
       for await (const message of await consumer.fetch({ max_messages: 2000, expires: 1000 })) {
         count++;

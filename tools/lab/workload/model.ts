@@ -120,7 +120,7 @@ export function stampOf({ doc, change }: Step): unknown {
 export function successors(state: State, operation: Operation, rules: Rules): State[] {
   const found: State[] = [];
   // A row that expires around the time of the operation may be visible or not. Try both, the likelier case first.
-  for (const open: boolean[][] = [[]]; open.length > 0; ) {
+  for (const open: boolean[][] = [[]]; open.length > 0;) {
     const answers = open.pop() ?? [];
     let asked = 0;
     const next = new Evaluation(state, operation, rules, () => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { emptyCatalog } from "../../../../cluster/backup/continuous/catalog.js";
 import { ClockTracker } from "../../../../cluster/backup/continuous/clock-tracker.js";
 import { clockRanges, retentionStart } from "../../../../cluster/backup/continuous/timeline.js";
@@ -31,9 +31,9 @@ class Recording {
 }
 
 describe("the timeline of a continuous backup", () => {
-  it("never maps a clock time to another moment, and retains the whole period, whatever the clock does", () => {
+  it("never maps a clock time to another moment, and retains the whole period, whatever the clock does", async () => {
     const errorMs = fc.constantFrom(0, 10_000, -10_000, 1e9, -1e9);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.integer({ min: 2, max: 30 }), errorMs), { minLength: 1 }), (phases) => {
         const recording = new Recording();
         const steady = phases.flatMap(([seconds, error]) => {

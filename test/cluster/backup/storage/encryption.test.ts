@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Encryption } from "../../../../cluster/backup/storage/encryption.js";
 
 const secret = "0123456789abcdef0123456789abcdef";
 const encryption = new Encryption(secret);
 
 describe("the encryption of backups", () => {
-  it("returns the original bytes, and rejects any changed or missing byte", () => {
-    fc.assert(
+  it("returns the original bytes, and rejects any changed or missing byte", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), fc.nat(), (bytes, place) => {
         const plain = Buffer.from(bytes);
         const stored = encryption.encrypt(plain);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { headers, MsgHdrsImpl } from "nats";
 import { headerBlockOf } from "../../../../cluster/runtime/header-lines.js";
 import {
@@ -23,8 +23,8 @@ const context = fc
 const known = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 
 describe("trace context in headers", () => {
-  it("round-trips", () => {
-    fc.assert(fc.property(context, (given) => assert.deepEqual(readTraceparent(writeTraceparent(given)), given)));
+  it("round-trips", async () => {
+    await fc.assert(fc.property(context, (given) => assert.deepEqual(readTraceparent(writeTraceparent(given)), given)));
     assert.equal(writeTraceparent(readTraceparent(known) ?? assert.fail("the known one is read")), known);
   });
 
@@ -57,10 +57,10 @@ describe("trace context in headers", () => {
     assert.equal(contextIn(named), undefined);
   });
 
-  it("carries the context and index of each operation within the reserved header size", () => {
+  it("carries the context and index of each operation within the reserved header size", async () => {
     const place = fc.tuple(fc.nat(limits.nodeOps), fc.nat(limits.nodeOps));
     const operation = fc.record({ trace: context.map(writeTraceparent), place }, { noNullPrototype: true });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(operation, { maxLength: 2 * limits.tracesPerMessage }), (behalf: readonly OnBehalf[]) => {
         const named = MsgHdrsImpl.decode(Buffer.from(headerBlockOf(headersOnBehalf(behalf))));
         const read = operationContextsIn(named);

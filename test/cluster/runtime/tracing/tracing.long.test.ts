@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { SpanKind, trace } from "@opentelemetry/api";
-import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-base";
+import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from "@opentelemetry/sdk-trace";
 import { connect as connectNats, headers, type Msg, type MsgHdrs, type NatsConnection } from "nats";
 import { type Client, type EmbeddedCluster, startCluster } from "../../../../cluster/index.js";
 import { until } from "../../../../cluster/nats-server/until.js";
@@ -33,7 +33,7 @@ const traced = (heard: readonly Msg[]): number =>
 
 describe("traces", () => {
   const ownSpans = new InMemorySpanExporter();
-  const provider = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(ownSpans)] });
+  const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter: ownSpans })] });
   const collector = new Collector();
   let cluster: EmbeddedCluster;
   let db: Client;

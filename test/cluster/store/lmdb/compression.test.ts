@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
-import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { zstdCompressSync } from "node:zlib";
 import { withChecksum } from "../../../../cluster/store/checksum.js";
 import { bookkeeping } from "../../../../cluster/store/identity.js";
 import { openDatabase } from "../../../../cluster/store/lmdb/file.js";
 import type { NodeStore } from "../../../../cluster/store/store.js";
-import { loadZstd } from "../../../../cluster/store/zstd.js";
 import { pack } from "../../../../src/base/kernel/msgpack.js";
 import { rowKey, rowValue } from "../../../../src/data/fragment/layout.js";
 import { type Store, salvage, walk } from "../../../../src/data/fragment/store.js";
@@ -33,16 +32,14 @@ describe("the compressed rows of release 0.4", () => {
 
   /** Stores the rows as that release does, except for the value at `damaged`. */
   async function openWithRows(damaged?: Buffer): Promise<void> {
-    await loadZstd();
-    const zstd: typeof import("@bokuweb/zstd-wasm") = createRequire(import.meta.url)("@bokuweb/zstd-wasm");
-    const [db, encoder] = [openDatabase(dir), zstd.createCCtx()];
+    const db = openDatabase(dir);
     const dictionary = Buffer.concat([Buffer.alloc(8), pack(orderOf(1000))]);
     const put = (key: Buffer, stored: Buffer) => db.put(key, damaged?.equals(key) ? stored.fill(0x55, 20, 24) : stored);
     await db.put(bookkeeping.format, Buffer.from("3"));
     await db.batch(() => {
       put(dictionaryKey, withChecksum(dictionaryKey, dictionary));
       for (const { key, value } of rows) {
-        const stored = withChecksum(key, zstd.compressUsingDict(encoder, value, dictionary, 1));
+        const stored = withChecksum(key, zstdCompressSync(value, { dictionary }));
         stored.writeInt32BE(~stored.readInt32BE(stored.length - 4), stored.length - 4);
         put(key, stored);
       }

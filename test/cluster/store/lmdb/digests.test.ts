@@ -10,7 +10,6 @@ import { Upkeep } from "../../../../cluster/store/lmdb/upkeep.js";
 import { Writer } from "../../../../cluster/store/lmdb/writer.js";
 import { Layer } from "../../../../cluster/store/overlay.js";
 import { getIn, rangeIn } from "../../../../cluster/store/reads.js";
-import { loadZstd } from "../../../../cluster/store/zstd.js";
 import type { StoreWrite } from "../../../../src/base/kernel/effect.js";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 import { allRows } from "../../../../src/data/fragment/digest-buckets.js";
@@ -40,7 +39,7 @@ describe("the range digests of a store on LMDB", () => {
 
   it("stay exact under deferred deletions, failed transactions and crashes", async () => {
     const random = seededRandom(5);
-    const disk = new Disk({ dir, io: new IoAccount(IoBudget.of()), zstd: await loadZstd(), onDamage: () => undefined });
+    const disk = new Disk({ dir, io: new IoAccount(IoBudget.of()), onDamage: () => undefined });
     const open = (): Writer => new Writer(disk, new StoreDigests(testHash, { rows: 8, bytes: 1e6 }));
     let writer = open();
     const store: Store = {
@@ -86,7 +85,7 @@ describe("the range digests of a store on LMDB", () => {
   });
 
   it("keep up with a sorted load between existing rows", async () => {
-    const disk = new Disk({ dir, io: new IoAccount(IoBudget.of()), zstd: await loadZstd(), onDamage: () => undefined });
+    const disk = new Disk({ dir, io: new IoAccount(IoBudget.of()), onDamage: () => undefined });
     const writer = new Writer(disk, new StoreDigests(testHash, { rows: 8, bytes: 1e6 }));
     const store: Store = {
       get: (key) => disk.keys.get(key),

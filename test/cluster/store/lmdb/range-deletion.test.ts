@@ -10,7 +10,6 @@ import { tuning } from "../../../../cluster/store/lmdb/tuning.js";
 import { Writer } from "../../../../cluster/store/lmdb/writer.js";
 import { Layer } from "../../../../cluster/store/overlay.js";
 import { getIn, rangeIn } from "../../../../cluster/store/reads.js";
-import { loadZstd } from "../../../../cluster/store/zstd.js";
 import type { StoreClear, StoreWrite } from "../../../../src/base/kernel/effect.js";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 import { testHash } from "../../../hash.js";
@@ -38,7 +37,7 @@ describe("range deletions on LMDB", () => {
   beforeEach(async () => {
     Object.assign(tuning, { clearSlice: 6 });
     dir = await mkdtemp(join(tmpdir(), "foreshard-deletion-"));
-    disk = new Disk({ dir, io: new IoAccount(IoBudget.of()), zstd: await loadZstd(), onDamage: () => undefined });
+    disk = new Disk({ dir, io: new IoAccount(IoBudget.of()), onDamage: () => undefined });
     writer = openWriter();
   });
   afterEach(async () => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assign, type Extents, ownerOf, rowsOf, sectionsOf } from "../../../../cluster/store/rocksdb/extents.js";
 import { nextRearrangement, type Occupancy } from "../../../../cluster/store/rocksdb/placement.js";
 import { sizingFor } from "../../../../cluster/store/rocksdb/tuning.js";
@@ -10,7 +10,7 @@ const rows = (from: number, to: number) => ({ from: row(from), to: row(to) });
 const changes = fc.array(fc.tuple(fc.nat(19), fc.integer({ min: 1, max: 10 }), fc.nat(3)));
 
 describe("the extents of a store", () => {
-  it("give each row to the instance that was assigned last, and divide any range without gaps", () => {
+  it("give each row to the instance that was assigned last, and divide any range without gaps", async () => {
     const property = fc.property(changes, (assigned) => {
       const owners = Array<number>(30).fill(0);
       let extents: Extents = [];
@@ -26,7 +26,7 @@ describe("the extents of a store", () => {
         assert.ok(holdersOf(`\x07${table}entry`)?.includes(owner));
       }
     });
-    fc.assert(property, { seed: 1 });
+    await fc.assert(property, { seed: 1 });
   });
 
   it("name only the instance of the rows whose index entries are asked for", () => {

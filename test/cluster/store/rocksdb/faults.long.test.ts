@@ -19,7 +19,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import type { RocksDatabase } from "#rocksdb";
+import type { RocksDatabase } from "@harperfast/rocksdb-js";
 import { until } from "../../../../cluster/nats-server/until.js";
 import { type Random, seededRandom } from "../../../../src/base/kernel/random.js";
 import { SmallDisk } from "../../../../tools/lab/live/small-disk.js";

@@ -2,7 +2,7 @@
 // number, as a replica stores its position, and replaces the marker of the commit before it.
 
 import assert from "node:assert/strict";
-import { RocksDatabase, type RocksDatabaseOptions } from "#rocksdb";
+import { RocksDatabase, type RocksDatabaseOptions } from "@harperfast/rocksdb-js";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 
 const keyCount = 1_000;
@@ -22,13 +22,14 @@ export function openInstance(dir: string, options: RocksDatabaseOptions = {}): R
     keyEncoding: "binary",
     compression: "lz4",
     arenaBlockSize: 65_536,
+    minBlobSize: 2048,
     maxWriteBufferNumber: 4,
     maxWriteBufferSizeToMaintain: 1,
     ...options,
   });
 }
 
-/** The binding stores values of 2 KiB or more in blob files, so a tenth of the values are that large. */
+/** Values of 2 KiB or more are stored in blob files, so a tenth of the values are that large. */
 function changesOf(position: number): [key: Buffer, value: Buffer | undefined][] {
   const random = seededRandom(position);
   return Array.from({ length: changesPerCommit }, () => {

@@ -10,7 +10,7 @@ store.store.allowConversion?.();
 const workload = new Workload(Number(seed));
 const made = Number(Buffer.from(store.store.get(counterKey) ?? []).toString());
 while (workload.commits < made) workload.next();
-for (const random = seededRandom(made); ; ) {
+for (const random = seededRandom(made); ;) {
   await advance(store, workload, random);
   const { commits } = workload;
   store.commit([], [], (why) => why === undefined && writeSync(1, `${commits}\n`));

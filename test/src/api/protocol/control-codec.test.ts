@@ -1,7 +1,7 @@
 // Tests the encoding of messages to a leader. Invalid input must be rejected without throwing.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type AdminRequest, decodeAdminAnswer, decodeAdminRequest } from "../../../../src/api/protocol/admin-codec.js";
 import {
   decodeHeartbeat,
@@ -122,8 +122,8 @@ describe("control codec", () => {
     assert.equal(decodeAdminAnswer({}).ok, false);
   });
 
-  it("never throws", () => {
-    fc.assert(
+  it("never throws", async () => {
+    await fc.assert(
       fc.property(fc.anything(), (body) => {
         decodeHeartbeat(body);
         decodeHeartbeatAnswer(body);

@@ -1,7 +1,7 @@
 // Round trips of exec messages through msgpack, and decoding of untrusted input.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeExec, decodeExecReply, encodeExec, encodeExecReply } from "../../../../src/api/protocol/exec-codec.js";
 import { faultCodeAt, operationAt } from "../../../../src/api/protocol/exec-inspection.js";
 import { limits } from "../../../../src/base/config/limits.js";
@@ -178,8 +178,8 @@ function bare(value: unknown): unknown {
 const travelled = (body: unknown) => must(unpack(pack(body)));
 
 describe("exec codec", () => {
-  it("round-trips requests", () => {
-    fc.assert(
+  it("round-trips requests", async () => {
+    await fc.assert(
       fc.property(requests, (request) => {
         assert.deepEqual(bare(must(decodeExec(travelled(encodeExec(request))))), bare(request));
       }),
@@ -195,8 +195,8 @@ describe("exec codec", () => {
     assert.equal(decodeExec([1, [], [], { seenMs: "5" }]).ok, false);
   });
 
-  it("round-trips replies", () => {
-    fc.assert(
+  it("round-trips replies", async () => {
+    await fc.assert(
       fc.property(replies, (reply) => {
         assert.deepEqual(bare(must(decodeExecReply(travelled(encodeExecReply(reply))))), bare(reply));
       }),
@@ -204,8 +204,8 @@ describe("exec codec", () => {
     );
   });
 
-  it("refuses anything else without throwing", () => {
-    fc.assert(
+  it("refuses anything else without throwing", async () => {
+    await fc.assert(
       fc.property(fc.anything({ withBigInt: true, withDate: true, withTypedArray: true }), (body) => {
         for (const decoded of [decodeExec(body), decodeExecReply(body)])
           if (!decoded.ok) assert.equal(decoded.fault.code, "UNDECODABLE");
@@ -213,7 +213,7 @@ describe("exec codec", () => {
       { numRuns: 1000 },
     );
     const bend = fc.tuple(fc.oneof(requests.map(encodeExec), replies.map(encodeExecReply)), fc.nat(), fc.nat(255));
-    fc.assert(
+    await fc.assert(
       fc.property(bend, ([body, at, byte]) => {
         const bytes = pack(body).slice();
         bytes[at % bytes.length] = byte;
@@ -226,8 +226,8 @@ describe("exec codec", () => {
     );
   });
 
-  it("inspects single operations and faults without decoding the message", () => {
-    fc.assert(
+  it("inspects single operations and faults without decoding the message", async () => {
+    await fc.assert(
       fc.property(requests, (request) => {
         const wire = travelled(encodeExec(request));
         for (const [part, { fragment, ops }] of request.parts.entries())
@@ -236,7 +236,7 @@ describe("exec codec", () => {
         assert.equal(operationAt(wire, [request.parts.length, 0]), undefined);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(replies, (reply) => {
         const wire = travelled(encodeExecReply(reply));
         for (const [part, results] of reply.results.entries())
@@ -245,7 +245,7 @@ describe("exec codec", () => {
         assert.equal(faultCodeAt(wire, [0, reply.results[0]?.length ?? 0]), undefined);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.anything(), fc.nat(3), fc.nat(3), (body, part, index) => {
         operationAt(body, [part, index]);
         faultCodeAt(body, [part, index]);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeAdminRequest } from "../../../../src/api/protocol/admin-codec.js";
 import {
   bodyText,
@@ -26,9 +26,9 @@ describe("declared operations", () => {
     refused(decodeBody("drain", {}), "BAD_REQUEST", /drain takes \{node\}/);
   });
 
-  it("never throw on a body, and reach the leader under their own name by default", () => {
+  it("never throw on a body, and reach the leader under their own name by default", async () => {
     const fields = fc.dictionary(fc.string(), fc.anything());
-    fc.assert(fc.property(fc.constantFrom(...operationNames), fields, (op, body) => void decodeBody(op, body)));
+    await fc.assert(fc.property(fc.constantFrom(...operationNames), fields, (op, body) => void decodeBody(op, body)));
     const direct = operationNames.filter((op) => isAt("leaders", op) && !("asks" in operations[op]));
     assert.ok(direct.length > 0);
     const body = { node: "n1", name: "nightly", move: 4, table: "users", group: "acme", from: "nodes" };

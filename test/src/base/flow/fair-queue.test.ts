@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { FairQueue, type Flow } from "../../../../src/base/flow/fair-queue.js";
 
 interface Item extends Flow {
@@ -11,7 +11,7 @@ const newQueue = (): FairQueue<Item> => new FairQueue<Item>(({ cost }) => cost);
 const take = (queue: FairQueue<Item>, length: number): Item[] => Array.from({ length }, () => queue.shift() as Item);
 
 describe("the fair queue", () => {
-  it("returns every item once and each flow's in order, and skips only flows that are not ready", () => {
+  it("returns every item once and each flow's in order, and skips only flows that are not ready", async () => {
     const step = fc.tuple(fc.constantFrom("push", "push", "push", "shift", "extract"), fc.nat(2), fc.nat(2), fc.nat(9));
     const holds = fc.property(fc.array(step, { maxLength: 80, size: "max" }), (steps) => {
       const queue = newQueue();
@@ -36,7 +36,7 @@ describe("the fair queue", () => {
       assert.deepEqual(new Set(take(queue, held.size)), held);
       assert.equal(queue.shift(), undefined);
     });
-    fc.assert(holds, { seed: 1 });
+    await fc.assert(holds, { seed: 1 });
   });
 
   for (const level of ["group", "member"] as const)

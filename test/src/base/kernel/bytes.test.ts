@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { allocate, byteText, copyBytes, sameBytes } from "../../../../src/base/kernel/bytes.js";
 
 const anyBytes = fc.uint8Array({ minLength: 1, maxLength: 2000, size: "max" });
 
 describe("bytes", () => {
-  it("convert to one character each, at any length", () => {
-    fc.assert(
+  it("convert to one character each, at any length", async () => {
+    await fc.assert(
       fc.property(anyBytes, (bytes) => assert.equal(byteText(bytes, 1), Buffer.from(bytes).toString("latin1", 1))),
       { seed: 1 },
     );
   });
 
-  it("compare unequal if any byte differs, and a copied Buffer shares no memory", () => {
-    fc.assert(
+  it("compare unequal if any byte differs, and a copied Buffer shares no memory", async () => {
+    await fc.assert(
       fc.property(anyBytes, fc.nat(), (given, at) => {
         const bytes = Buffer.from(given);
         const copy = copyBytes(bytes);

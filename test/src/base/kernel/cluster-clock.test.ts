@@ -1,7 +1,7 @@
 // The clock that decides row expiry.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ClusterClock, clockJumpMs } from "../../../../src/base/kernel/cluster-clock.js";
 
 describe("cluster clock", () => {
@@ -31,9 +31,9 @@ describe("cluster clock", () => {
     assert.equal(clock.at(20_020, 0), 50_010);
   });
 
-  it("is monotonic while the leader's time does not jump, and never behind the latest leader time", () => {
+  it("is monotonic while the leader's time does not jump, and never behind the latest leader time", async () => {
     const steps = fc.array(fc.record({ after: fc.nat(1000), skew: fc.nat(clockJumpMs) }), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (heard) => {
         const clock = new ClusterClock();
         let [nowMs, last] = [0, 0];

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { IdMap } from "../../../../src/base/kernel/id-map.js";
 
 describe("an id map", () => {
@@ -10,8 +10,8 @@ describe("an id map", () => {
     { weight: 1, arbitrary: fc.record({ kind: fc.constant("again" as const), at: fc.nat(400) }) },
   );
 
-  it("behaves like a Map for any mix of lifetimes", () => {
-    fc.assert(
+  it("behaves like a Map for any mix of lifetimes", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 600 }), fc.nat(2 ** 40), (steps, first) => {
         const ours = new IdMap<number>();
         const map = new Map<number, number>();

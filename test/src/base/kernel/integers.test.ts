@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeAnswer, encodeBody } from "../../../../cluster/runtime/body.js";
 import { encodeLargeIntegers } from "../../../../src/base/kernel/integers.js";
 import { pack, unpack } from "../../../../src/base/kernel/msgpack.js";
@@ -30,8 +30,8 @@ function typeOf(whole: number): number | undefined {
 }
 
 describe("integers in msgpack", () => {
-  it("beyond 32 bits are encoded as integers at any position, without changing other values", () => {
-    fc.assert(
+  it("beyond 32 bits are encoded as integers at any position, without changing other values", async () => {
+    await fc.assert(
       fc.property(value, (given) => {
         const before = pack(given);
         const after = before.slice();
@@ -45,8 +45,8 @@ describe("integers in msgpack", () => {
     for (const other of [0.5, 2 ** 53, 1.23e100]) assert.equal(typeOf(other), 0xcb);
   });
 
-  it("round-trip as integers in replies and documents", () => {
-    fc.assert(
+  it("round-trip as integers in replies and documents", async () => {
+    await fc.assert(
       fc.property(fc.maxSafeInteger(), fc.string(), (whole, text) => {
         const answer = encodeAnswer({ row: { key: text, version: whole, doc: { at: whole } } }, "msgpack");
         assert.deepEqual(must(unpack(answer)), { row: { key: text, version: whole, doc: { at: whole } } });

@@ -1,7 +1,7 @@
 // CSV from common programs must parse to the original cells, in any layout and with any chunk boundaries.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type CsvRecord, createCsvParser } from "../../../../src/base/text/csv.js";
 import { layoutOf } from "../../../../src/base/text/csv-layout.js";
 import { createLineSplitter } from "../../../../src/base/text/lines.js";
@@ -23,16 +23,16 @@ function cellsOf(pieces: readonly string[], separator?: string): unknown {
 }
 
 describe("text: CSV", () => {
-  it("round-trips cells with any quoting, separator, line ending and chunking", () => {
+  it("round-trips cells with any quoting, separator, line ending and chunking", async () => {
     const cell = fc.string({ unit: fc.constantFrom("a", "1", " ", ",", ";", "\t", '"', "\n", "\r", "ß", "\u2028") });
     const table = fc
       .integer({ min: 1, max: 4 })
       .chain((columns) => fc.array(fc.array(cell, { minLength: columns, maxLength: columns }), { minLength: 1 }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         table,
         fc.constantFrom(",", ";", "\t"),
-        fc.infiniteStream(fc.constantFrom("\n", "\r\n", "\r")),
+        fc.iterator(fc.constantFrom("\n", "\r\n", "\r"), { minLength: Infinity }),
         fc.array(fc.nat(200), { maxLength: 4 }),
         (rows, separator, ends, places) => {
           const text = rows
@@ -97,8 +97,8 @@ describe("text: the layout of a CSV file", () => {
 });
 
 describe("text: lines", () => {
-  it("end at \\n, \\r\\n and \\r, and nowhere else", () => {
-    fc.assert(
+  it("end at \\n, \\r\\n and \\r, and nowhere else", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom("a", "\u2028", "\n", "\r", "\r\n"), { maxLength: 12 }), (pieces) => {
         const splitter = createLineSplitter(100);
         const lines = pieces.flatMap((piece) => {

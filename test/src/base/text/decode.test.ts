@@ -1,7 +1,7 @@
 // Common text encodings are decoded or rejected with a remedy, with any chunk boundaries.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createDecoder, decodeText } from "../../../../src/base/text/decode.js";
 
 const text = "id;Größe\n1;日本\u2028😀\n";
@@ -22,9 +22,9 @@ describe("text: decoding", () => {
   ];
 
   for (const [name, bytes] of saved)
-    it(`decodes ${name} with any chunking`, () => {
+    it(`decodes ${name} with any chunking`, async () => {
       assert.deepEqual(decodeText(bytes, "f"), { ok: true, value: text });
-      fc.assert(
+      await fc.assert(
         fc.property(fc.integer({ min: 0, max: bytes.length }), fc.integer({ min: 0, max: bytes.length }), (a, b) => {
           const decoder = createDecoder("f");
           const cuts = [0, Math.min(a, b), Math.max(a, b), bytes.length];

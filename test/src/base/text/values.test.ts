@@ -1,7 +1,7 @@
 // Parsing of numbers without loss of digits, of booleans, and of JSON with error positions.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readBoolean } from "../../../../src/base/text/boolean.js";
 import { readJson } from "../../../../src/base/text/json.js";
 import { createNumberColumn, losesDigits, readNumber } from "../../../../src/base/text/number.js";
@@ -31,12 +31,14 @@ describe("text: numbers", () => {
       assert.equal(readNumber(text, { decimal: ",", grouping: "" }), undefined, text);
   });
 
-  it("lose digits only beyond double precision", () => {
+  it("lose digits only beyond double precision", async () => {
     for (const text of ["9007199254740993", "-7205759403792793601", "7205759403792793600", "9007199254740993.0"])
       assert.ok(losesDigits(text), text);
     for (const text of ["9007199254740992", "1.23e100", "0.1234567890123456789", "1000000000000000000000000", "42"])
       assert.ok(!losesDigits(text), text);
-    fc.assert(fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => !losesDigits(String(value))));
+    await fc.assert(
+      fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => !losesDigits(String(value))),
+    );
   });
 });
 
@@ -49,8 +51,8 @@ describe("text: booleans", () => {
 });
 
 describe("text: JSON", () => {
-  it("is parsed like JSON.parse, or rejected at the first invalid position", () => {
-    fc.assert(
+  it("is parsed like JSON.parse, or rejected at the first invalid position", async () => {
+    await fc.assert(
       fc.property(fc.json(), fc.nat(), fc.constantFrom("", ",", "x", '"', "}", "]", "1"), (text, place, more) => {
         const at = place % (text.length + 1);
         const changed = text.slice(0, at) + more + text.slice(at);

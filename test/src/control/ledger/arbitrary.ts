@@ -1,7 +1,7 @@
 // Generates random ledgers with every kind of event. Few names are used, so that events interact, repeat and refer to
 // missing objects.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodePolicy, defaultPolicy } from "../../../../src/base/config/policy.js";
 import type { IncidentKind, LedgerEvent, LedgerRecord } from "../../../../src/control/ledger/event.js";
 import { moveCauses, moveOutcomes, movePhases, strategies } from "../../../../src/control/ledger/move.js";

@@ -1,7 +1,7 @@
 // Tests the ledger fold: views are deterministic (I9), deposed leaders have no effect, and indexes stay consistent.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pack } from "../../../../src/base/kernel/msgpack.js";
 import type { LedgerEvent, LedgerRecord } from "../../../../src/control/ledger/event.js";
 import { emptyView, fold } from "../../../../src/control/ledger/fold.js";
@@ -36,16 +36,16 @@ function folded(records: readonly LedgerRecord[], view = emptyView(0)): ClusterV
 const digest = (view: ClusterView): string => viewDigest(view, testHash);
 
 describe("ledger fold", () => {
-  it("gives the same view for the same records", () => {
-    fc.assert(
+  it("gives the same view for the same records", async () => {
+    await fc.assert(
       fc.property(ledgerRecords, (records) => {
         assert.equal(digest(folded(records)), digest(folded(records)));
       }),
     );
   });
 
-  it("restores a view from a snapshot and continues identically", () => {
-    fc.assert(
+  it("restores a view from a snapshot and continues identically", async () => {
+    await fc.assert(
       fc.property(ledgerRecords, ledgerRecords, (before, after) => {
         const restored = decodeSnapshot(encodeSnapshot(folded(before)));
         assert.ok(restored.ok);
@@ -55,8 +55,8 @@ describe("ledger fold", () => {
     );
   });
 
-  it("makes independent copies of a view", () => {
-    fc.assert(
+  it("makes independent copies of a view", async () => {
+    await fc.assert(
       fc.property(ledgerRecords, ledgerRecords, (before, after) => {
         const view = folded(before);
         const kept = digest(view);
@@ -67,8 +67,8 @@ describe("ledger fold", () => {
     );
   });
 
-  it("splits a snapshot into parts and reassembles it", () => {
-    fc.assert(
+  it("splits a snapshot into parts and reassembles it", async () => {
+    await fc.assert(
       fc.property(ledgerRecords, fc.integer({ min: 10, max: 400 }), (records, partBytes) => {
         const view = folded(records);
         const parts = cutSnapshot(view, partBytes).flatMap((bytes) => {
@@ -83,16 +83,16 @@ describe("ledger fold", () => {
     );
   });
 
-  it("reads back every record that it writes", () => {
-    fc.assert(
+  it("reads back every record that it writes", async () => {
+    await fc.assert(
       fc.property(ledgerRecord, (record) => {
         assert.deepEqual(decodeLedgerRecord(encodeLedgerRecord(record)), { ok: true, value: record });
       }),
     );
   });
 
-  it("never throws on invalid bytes", () => {
-    fc.assert(
+  it("never throws on invalid bytes", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array(), fc.anything().map(packed)), (bytes) => {
         decodeLedgerRecord(bytes);
         decodeSnapshot(bytes);
@@ -103,8 +103,8 @@ describe("ledger fold", () => {
     assert.equal(decodeSnapshot(pack({ seq: 1 })).ok, false);
   });
 
-  it("keeps its indexes and its invariants", () => {
-    fc.assert(
+  it("keeps its indexes and its invariants", async () => {
+    await fc.assert(
       fc.property(ledgerRecords, (records) => {
         const view = folded(records);
         for (const table of view.tables.values()) assert.equal(tableNamed(view, table.name), table);
@@ -127,9 +127,9 @@ describe("ledger fold", () => {
     );
   });
 
-  it("allows one running move per fragment, and only the phases of its strategy", () => {
+  it("allows one running move per fragment, and only the phases of its strategy", async () => {
     let steps = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(ledgerRecords, fc.array(moveEvent, { maxLength: 300, size: "max" }), (records, events) => {
         const first = { term: 0, member: "c1", nonce: "", events: [...someTable, ...recent(events)] };
         const view = folded([first, ...records]);
@@ -160,8 +160,8 @@ describe("ledger fold", () => {
     assert.ok(view.pastMoves.every(({ phases }) => phases.length <= 24 && phases[0]?.phase === "copying"));
   });
 
-  it("lets a deposed leader's record change nothing but the sequence", () => {
-    fc.assert(
+  it("lets a deposed leader's record change nothing but the sequence", async () => {
+    await fc.assert(
       fc.property(ledgerRecords, ledgerRecord, (records, late) => {
         const view = folded([...records, { term: 9, member: "c1", nonce: "", events: [] }]);
         const before = { ...sortedView(view), seq: 0 };
@@ -182,8 +182,8 @@ describe("ledger fold", () => {
     assert.equal(digest(view), before);
   });
 
-  it("never lowers an epoch, and never takes the primary's replica away", () => {
-    fc.assert(
+  it("never lowers an epoch, and never takes the primary's replica away", async () => {
+    await fc.assert(
       fc.property(ledgerRecords, (records) => {
         const view = emptyView(0);
         for (const record of records) {
@@ -215,8 +215,8 @@ describe("ledger lookup", () => {
   ]);
   const position = fc.uint8Array({ minLength: 4, maxLength: 8 });
 
-  it("finds the one fragment that holds a position", () => {
-    fc.assert(
+  it("finds the one fragment that holds a position", async () => {
+    await fc.assert(
       fc.property(position, (at) => {
         const holders = [...view.fragments.values()].filter(
           ({ from, to }) => Buffer.compare(from, at) <= 0 && (to === undefined || Buffer.compare(at, to) < 0),
@@ -229,8 +229,8 @@ describe("ledger lookup", () => {
     assert.equal(fragmentAt(view, 2, Uint8Array.of(1)), undefined);
   });
 
-  it("finds the fragments that a range touches, in order", () => {
-    fc.assert(
+  it("finds the fragments that a range touches, in order", async () => {
+    await fc.assert(
       fc.property(position, fc.option(position, { nil: undefined }), (from, to) => {
         const empty = to !== undefined && Buffer.compare(from, to) >= 0;
         const touched = [...view.fragments.values()].filter(

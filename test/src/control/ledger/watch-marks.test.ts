@@ -1,7 +1,7 @@
 // A watch over random histories of writes, splits and merges, with the logs modelled as arrays.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { emptyBytes } from "../../../../src/base/kernel/bytes.js";
 import type { AbsorbedFragment, Base } from "../../../../src/control/ledger/reshape.js";
 import { markAt, planWatch } from "../../../../src/control/ledger/watch-marks.js";
@@ -97,14 +97,14 @@ class History {
 }
 
 describe("watch marks", () => {
-  it("deliver every change once and in order for each row, across any splits and merges", () => {
+  it("deliver every change once and in order for each row, across any splits and merges", async () => {
     const step = fc.tuple(fc.constantFrom("write", "split", "merge", "read"), fc.nat(5));
     const byKey = (entries: readonly Entry[]): Entry[] => entries.toSorted((a, b) => (a.key ?? 0) - (b.key ?? 0));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 30, maxLength: 80 }), (steps) => {
         const history = new History();
         for (const [action, value] of steps) history[action](value);
-        for (let choice = 0; history.read(choice); ) choice++;
+        for (let choice = 0; history.read(choice);) choice++;
         assert.deepEqual(byKey(history.seen), byKey(history.written));
       }),
       { numRuns: 500, seed: 1 },

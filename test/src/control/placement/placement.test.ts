@@ -1,7 +1,7 @@
 // Tests replica placement, promotion, repair and rebalancing.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { LedgerEvent } from "../../../../src/control/ledger/event.js";
 import { emptyView, fold } from "../../../../src/control/ledger/fold.js";
 import type { ClusterView } from "../../../../src/control/ledger/view.js";
@@ -78,8 +78,8 @@ function rulesOf(view: ClusterView, lost: readonly string[] = []) {
 }
 
 describe("placement of new fragments", () => {
-  it("puts copies on different nodes, and no node over its bound of primaries", () => {
-    fc.assert(
+  it("puts copies on different nodes, and no node over its bound of primaries", async () => {
+    await fc.assert(
       fc.property(
         ringNodes,
         fc.integer({ min: 1, max: 64 }),
@@ -183,8 +183,8 @@ describe("promotion", () => {
 });
 
 describe("repair", () => {
-  it("leaves a sound cluster alone", () => {
-    fc.assert(
+  it("leaves a sound cluster alone", async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 6 }),
         fc.integer({ min: 1, max: 30 }),
@@ -306,8 +306,8 @@ describe("rebalancing", () => {
     isFilling: () => false,
   });
 
-  it("moves to a joined node no more than its fair share, and to no node that has enough", () => {
-    fc.assert(
+  it("moves to a joined node no more than its fair share, and to no node that has enough", async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 6 }),
         fc.integer({ min: 1, max: 60 }),

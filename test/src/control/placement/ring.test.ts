@@ -1,7 +1,7 @@
 // Tests the hash ring: key ownership, minimal movement on joins and leaves, and weights.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createRing, firstAccepted, type Ring, type RingNode } from "../../../../src/control/placement/ring.js";
 import { testHash } from "../../../hash.js";
 
@@ -34,8 +34,8 @@ function preferenceList(ring: Ring, key: number, count: number): RingNode[] {
 }
 
 describe("ring", () => {
-  it("gives every key an owner, and lists each node once", () => {
-    fc.assert(
+  it("gives every key an owner, and lists each node once", async () => {
+    await fc.assert(
       fc.property(nodes, fc.nat(), fc.integer({ min: 1, max: 10 }), (list, key, count) => {
         const preferred = preferenceList(ringOf(list), key, count);
         assert.equal(preferred.length, Math.min(count, list.length));
@@ -46,8 +46,8 @@ describe("ring", () => {
     assert.deepEqual(preferenceList(ringOf([]), 1, 3), []);
   });
 
-  it("is the same whatever the order of the nodes", () => {
-    fc.assert(
+  it("is the same whatever the order of the nodes", async () => {
+    await fc.assert(
       fc.property(nodes, fc.nat(), (list, key) => {
         const other = ringOf([...list].reverse());
         assert.deepEqual(preferenceList(ringOf(list), key, 8), preferenceList(other, key, 8));
@@ -56,8 +56,8 @@ describe("ring", () => {
     );
   });
 
-  it("moves owners only to a joiner, and back only from a leaver", () => {
-    fc.assert(
+  it("moves owners only to a joiner, and back only from a leaver", async () => {
+    await fc.assert(
       fc.property(nodes, (list) => {
         const joiner: RingNode = { id: "Joiner", weight: 1, zone: "" };
         const [without, joined] = [ringOf(list), ringOf([...list, joiner])];

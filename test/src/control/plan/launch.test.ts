@@ -1,7 +1,7 @@
 // Tests the plans for a fragment that outgrows its node.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { defaultPolicy } from "../../../../src/base/config/policy.js";
 import type { PlanInput, PlanNode, Scenario } from "../../../../src/control/plan/input.js";
 import { LoadModel } from "../../../../src/control/plan/load-model.js";
@@ -161,9 +161,9 @@ describe("plan: a launch", () => {
 });
 
 describe("plan: the objective", () => {
-  it("never lets a step for counts undo one for load", () => {
+  it("never lets a step for counts undo one for load", async () => {
     let steps = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 150 }), { minLength: 12, maxLength: 12 }), (loads) => {
         const fragments = tenants().map((one, at) => ({ ...one, load: () => loads[at] ?? 0 }));
         const { after } = planned(fragments, [], six, { ...policy, splits: false });

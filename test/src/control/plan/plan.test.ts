@@ -1,7 +1,7 @@
 // Tests the planner with forecast, unexpected, invalid and excessive load.
 
 import { strict as assert } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { planRound } from "../../../../src/control/plan/plan.js";
 import {
   type Begun,
@@ -297,8 +297,8 @@ const arbitraryCase = fc
   }));
 
 describe("plan: properties", () => {
-  it("a steady load moves nothing after settling; no fragment moves twice within its cool-down; a round moves at most 9 % of the data", () => {
-    fc.assert(
+  it("a steady load moves nothing after settling; no fragment moves twice within its cool-down; a round moves at most 9 % of the data", async () => {
+    await fc.assert(
       fc.property(arbitraryCase, fc.constantFrom("predictive", "reactive"), ({ nodes, fragments }, mode) => {
         const policy = policyOf({ mode, budget: { freeBytes: 0 }, splits: false, roundMs: minuteMs });
         const still = fragments.map((fragment) => ({ ...fragment, load: () => fragment.load(0) }));
@@ -317,8 +317,8 @@ describe("plan: properties", () => {
     );
   });
 
-  it("changing load respects cooldowns, and a destination exceeds the risk bound only for a net gain", () => {
-    fc.assert(
+  it("changing load respects cooldowns, and a destination exceeds the risk bound only for a net gain", async () => {
+    await fc.assert(
       fc.property(arbitraryCase, ({ nodes, fragments }) => {
         const policy = policyOf({ roundMs: 30_000 });
         const { begun } = walk(nodes, fragments, policy, 40);

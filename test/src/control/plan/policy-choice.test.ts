@@ -1,7 +1,7 @@
 // Tests the choice among backtested policies, and its explanation.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodePolicy, defaultPolicy } from "../../../../src/base/config/policy.js";
 import { isSameChange, type PolicyChange } from "../../../../src/base/config/policy-change.js";
 import { changesToTry, chooseChange, type PolicyTrial, trialText } from "../../../../src/control/plan/policy-choice.js";
@@ -40,10 +40,10 @@ describe("choice of a policy", () => {
     assert.deepEqual(chooseChange(dear, react, gibWindows), {});
   });
 
-  it("does not flap between equally good policies", () => {
+  it("does not flap between equally good policies", async () => {
     const slow = fc.integer({ min: 18, max: 22 });
     const days = fc.array(fc.tuple(slow, slow, slow, slow), { minLength: 30, maxLength: 60 });
-    fc.assert(
+    await fc.assert(
       fc.property(days, fc.constantFrom({}, react), (all, first) => {
         let [now, changes]: [PolicyChange, number] = [first, 0];
         for (const [a, b, c, d] of all) {

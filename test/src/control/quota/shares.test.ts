@@ -1,7 +1,7 @@
 // Tests quota enforcement by nodes that coordinate only through the leader.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RateLimiter } from "../../../../src/base/flow/rate-limiter.js";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 import type { Amount } from "../../../../src/control/quota/amount.js";
@@ -86,9 +86,9 @@ class Cluster {
 }
 
 describe("quotas over several nodes", () => {
-  it("admit exactly the quota on any node, and more after deletions", () => {
+  it("admit exactly the quota on any node, and more after deletions", async () => {
     const step = fc.record({ node: fc.nat(2), rows: fc.integer({ min: -6, max: 8 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 60 }), fc.array(step, { minLength: 10, maxLength: 80 }), (limit, steps) => {
         const cluster = new Cluster(3, { group, rows: limit, keys: ["t"] });
         for (const { node, rows } of steps) {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { packTransient } from "../../../../src/base/kernel/msgpack.js";
 import {
   decodeReplicaMetadata,
@@ -42,8 +42,8 @@ const change: fc.Arbitrary<Partial<Replica>> = fc.record(
 );
 
 describe("replica metadata", () => {
-  it("reads back what was written, whatever changed before", () => {
-    fc.assert(
+  it("reads back what was written, whatever changed before", async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 8 }), (changes) => {
         const replica = emptyReplica(7, 3, { from: new Uint8Array(0), to: undefined });
         for (const next of changes) {
@@ -80,7 +80,7 @@ describe("an entry of the request window", () => {
       }
   });
 
-  it("reads back what was written", () => {
+  it("reads back what was written", async () => {
     const id = fc
       .string({ minLength: 1, maxLength: 64, unit: "binary-ascii" })
       .map((text) => text.replace(/[^ -~]/g, "x"));
@@ -88,7 +88,7 @@ describe("an entry of the request window", () => {
       { requestId: id, first: fc.nat(4095), count: fc.nat(4096), lsn: count },
       { requiredKeys: ["requestId", "first", "count"], noNullPrototype: true },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(count, fc.array(mark, { maxLength: 200 }), (stampMs, writes) => {
         const tagged = { ...noRequests, writes };
         for (const requests of [tagged, inLegacyFormat(tagged)])

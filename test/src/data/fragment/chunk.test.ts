@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { joinBytes, sameBytes } from "../../../../src/base/kernel/bytes.js";
 import { chunkDigest, chunkWriter, readChunk } from "../../../../src/data/fragment/chunk.js";
 import { testHash } from "../../../hash.js";
@@ -12,8 +12,8 @@ const entry = fc.record({
 });
 
 describe("chunk", () => {
-  it("round-trips entries in order, whatever the initial buffer size", () => {
-    fc.assert(
+  it("round-trips entries in order, whatever the initial buffer size", async () => {
+    await fc.assert(
       fc.property(fc.array(entry), fc.integer({ min: 1, max: 500 }), (entries, expected) => {
         const writer = chunkWriter(expected);
         for (const { room, key, value } of entries) writer.add(room, key, value);

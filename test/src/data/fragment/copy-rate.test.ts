@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type CopyRate,
   chunkBytesOf,
@@ -24,8 +24,8 @@ function rateOf(pace: CopyRate, pauseMs: number): number {
 }
 
 describe("copy rate", () => {
-  it("stays between floor and ceiling for any pause and deadline", () => {
-    fc.assert(
+  it("stays between floor and ceiling for any pause and deadline", async () => {
+    await fc.assert(
       fc.property(fc.nat(2000), fc.nat(1e9), (pauseMs, neededBytesPerS) => {
         const rate = rateOf({ ...createCopyRate(limits), neededBytesPerS }, pauseMs);
         assert.ok(rate >= 2 && rate <= 101, `${rate} MiB/s`);

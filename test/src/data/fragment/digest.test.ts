@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareBytes } from "../../../../src/base/kernel/bytes.js";
 import {
   type DigestTree,
@@ -107,8 +107,8 @@ function changed(
 }
 
 describe("fragment: digest", () => {
-  it("is equal for equal rows, regardless of insertion order and key prefix", () => {
-    fc.assert(
+  it("is equal for equal rows, regardless of insertion order and key prefix", async () => {
+    await fc.assert(
       fc.property(rowsArbitrary, fc.nat(1000), (rows, prefix) => {
         const shuffled = [...rows].sort((a, b) => testHash.h32(a.position) - testHash.h32(b.position));
         assert.deepEqual(treeOf(shuffled, { prefix: prefix + 1 }), treeOf(rows));
@@ -116,8 +116,8 @@ describe("fragment: digest", () => {
     );
   });
 
-  it("differs when a row, a version, a remembered request id or a count does", () => {
-    fc.assert(
+  it("differs when a row, a version, a remembered request id or a count does", async () => {
+    await fc.assert(
       fc.property(
         rowsArbitrary,
         fc.nat(),
@@ -149,7 +149,7 @@ describe("fragment: digest", () => {
       }
   });
 
-  it("finds ranges that cover every difference, and none for equal replicas", () => {
+  it("finds ranges that cover every difference, and none for equal replicas", async () => {
     const edits = fc.array(
       fc.tuple(
         fc.nat(),
@@ -157,7 +157,7 @@ describe("fragment: digest", () => {
       ),
       { maxLength: 5 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(rowsArbitrary, edits, (rows, wanted) => {
         fc.pre(rows.length > 0);
         let other = rows;

@@ -1,7 +1,7 @@
 // The encoding of a row's expiry time.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expiryOf, withExpiry, withoutExpiry } from "../../../../src/data/fragment/expiry.js";
 import { isLockEntry } from "../../../../src/data/fragment/lock-entry.js";
 import { legacyLockHeader } from "../../../../src/data/legacy/lock-entries.js";
@@ -12,8 +12,8 @@ import { documents } from "../query/values.js";
 const moment = Date.UTC(2030, 0, 1) + 0.5;
 
 describe("expiry of a row", () => {
-  it("round-trips with any document, which remains valid for older versions", () => {
-    fc.assert(
+  it("round-trips with any document, which remains valid for older versions", async () => {
+    await fc.assert(
       fc.property(documents, fc.double({ noNaN: true, noDefaultInfinity: true }), (document, expiresMs) => {
         const bytes = must(encodeDocument(document));
         const stored = withExpiry(bytes, expiresMs);

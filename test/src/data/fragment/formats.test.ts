@@ -1,7 +1,7 @@
 // The tagged and the legacy format must give the same replies, also when a fragment contains both.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pack, unpack } from "../../../../src/base/kernel/msgpack.js";
 import { expiryOf } from "../../../../src/data/fragment/expiry.js";
 import { encodeLockEntry, isLiveRow, isLockEntry } from "../../../../src/data/fragment/lock-entry.js";
@@ -71,9 +71,9 @@ describe("record formats", () => {
     assert.deepEqual(must(unpack(encodeWindowEntry(5, requests))), [5, marks]);
   });
 
-  it("finds every write, receipt and outcome after merging windows of mixed formats", () => {
+  it("finds every write, receipt and outcome after merging windows of mixed formats", async () => {
     const sides = fc.array(fc.tuple(fc.boolean(), fc.constantFrom("left", "right", "both")), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(sides, fc.integer({ min: 2, max: 12 }), (records, mergeLsn) => {
         const entriesExcept = (other: string) =>
           records.flatMap(([isLegacy, side], n) => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { versionOf } from "../../../../src/data/fragment/record.js";
 import { digestOf } from "../../../../src/data/fragment/request-digest.js";
 import { claimChangesOf, requiredClaimChanges } from "../../../../src/data/query/claims.js";
@@ -114,9 +114,9 @@ describe("a transaction participant", () => {
     assert.ok(told.state === "refused" && told.why?.code === "BAD_REQUEST");
   });
 
-  it("reaches one outcome in both fragments despite lost, duplicated and delayed messages", () => {
+  it("reaches one outcome in both fragments despite lost, duplicated and delayed messages", async () => {
     const messages = ["prepareA", "prepareB", "ask", "router"] as const;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...messages), { maxLength: 14 }), (order) => {
         const [a, b] = [new Fragment(), new Fragment()];
         const id = idOf(1);

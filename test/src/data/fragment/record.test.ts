@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   decodeRecord,
   encodeRecord,
@@ -44,8 +44,8 @@ const record: fc.Arbitrary<Omit<FragmentRecord, "hash">> = fc
   .map((body) => (body.kind === "data" ? body : { ...body, requests: noRequests }));
 
 describe("a log record", () => {
-  it("round-trips through its encoding", () => {
-    fc.assert(
+  it("round-trips through its encoding", async () => {
+    await fc.assert(
       fc.property(record, (body) => {
         const encoded = encodeRecord(body, testHash);
         const decoded = decodeRecord(encoded.bytes, testHash);
@@ -55,8 +55,8 @@ describe("a log record", () => {
     );
   });
 
-  it("with any one bit flipped is refused", () => {
-    fc.assert(
+  it("with any one bit flipped is refused", async () => {
+    await fc.assert(
       fc.property(record, fc.nat(), (body, at) => {
         const flipped = encodeRecord(body, testHash).bytes.slice();
         const bit = at % (flipped.length * 8);
@@ -66,8 +66,8 @@ describe("a log record", () => {
     );
   });
 
-  it("is rejected without throwing if it is truncated or arbitrary", () => {
-    fc.assert(
+  it("is rejected without throwing if it is truncated or arbitrary", async () => {
+    await fc.assert(
       fc.property(record, fc.nat(), bytes(300), (body, at, junk) => {
         const whole = encodeRecord(body, testHash).bytes;
         assert.equal(decodeRecord(whole.subarray(0, at % whole.length), testHash).ok, false);

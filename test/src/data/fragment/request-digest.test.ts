@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pack } from "../../../../src/base/kernel/msgpack.js";
 import { digestOf } from "../../../../src/data/fragment/request-digest.js";
 import { digestsInMarks, encodeMarks, type LegacyMark } from "../../../../src/data/legacy/request-marks.js";
@@ -31,16 +31,16 @@ const excludes = (marks: readonly LegacyMark[], digest: string): boolean =>
   digestsInMarks(marks)?.has(digest) === false;
 
 describe("the digest of a request", () => {
-  it("is the same whatever the order of fields, at every level", () => {
-    fc.assert(
+  it("is the same whatever the order of fields, at every level", async () => {
+    await fc.assert(
       fc.property(document, (doc) => {
         assert.equal(digestOf("r", put(pack(reversed(doc)))), digestOf("r", put(pack(doc))));
       }),
     );
   });
 
-  it("does not depend on how a number is encoded", () => {
-    fc.assert(
+  it("does not depend on how a number is encoded", async () => {
+    await fc.assert(
       fc.property(fc.maxSafeInteger(), (value) => {
         const [float, integer] = [new Uint8Array(12), new Uint8Array(12)];
         float.set([0x81, 0xa1, 0x6e, 0xcb]);
@@ -80,8 +80,8 @@ describe("the digest of a request", () => {
     );
   });
 
-  it("is found in a legacy record of any size, and is not checked in records without digests", () => {
-    fc.assert(
+  it("is found in a legacy record of any size, and is not checked in records without digests", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 300 }), fc.nat(), (count, pick) => {
         const digests = requests(count).map(({ requestId }) => digestOf(requestId, put(pack({}))));
         const writes = requests(count).map((write, at) => ({ ...write, digest: digests[at] ?? "" }));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { contains, withoutRange } from "../../../../src/data/fragment/range.js";
 import { noRequests } from "../../../../src/data/fragment/request-set.js";
 import { mergeEntries, type WindowEntry } from "../../../../src/data/fragment/reshape.js";
@@ -13,8 +13,8 @@ const window = (ids: string, first: number): WindowEntry[] =>
   }));
 
 describe("the windows of a merge", () => {
-  it("keep each request of both fragments once, ordered by age and renumbered below the merge record", () => {
-    fc.assert(
+  it("keep each request of both fragments once, ordered by age and renumbered below the merge record", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 50 }), fc.integer({ min: 1, max: 50 }), (a, b) => {
         const lsn = Math.max(a, b) + 4;
         const merged = mergeEntries(window("a", a), [...window("b", b), ...window("a", a)], lsn, 10_000);
@@ -31,10 +31,10 @@ describe("the windows of a merge", () => {
 });
 
 describe("the rows deleted with a replica", () => {
-  it("are its range minus the ranges of other replicas", () => {
+  it("are its range minus the ranges of other replicas", async () => {
     const byte = fc.nat(255).map((value) => Uint8Array.of(value));
     const range = fc.tuple(byte, fc.option(byte, { nil: undefined })).map(([from, to]) => ({ from, to }));
-    fc.assert(
+    await fc.assert(
       fc.property(range, fc.array(range, { maxLength: 4 }), byte, (own, others, position) => {
         const cleared = others
           .reduce<readonly PositionRange[]>(withoutRange, [own])

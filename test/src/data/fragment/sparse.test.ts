@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareBytes, toHex } from "../../../../src/base/kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../../../../src/base/kernel/effect.js";
 import { markKey, markRange, metadataKey, rowKey, rowRange } from "../../../../src/data/fragment/layout.js";
@@ -152,10 +152,10 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe("a sparse replica", () => {
-  it("converges to a complete replica for any order and source of pulls", () => {
+  it("converges to a complete replica for any order and source of pulls", async () => {
     let ahead = 0;
     let resurrections = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.array(change, { minLength: 1, maxLength: 3 }), { minLength: 2, maxLength: 12 }),
         fc.nat(6),
@@ -206,9 +206,9 @@ describe("a sparse replica", () => {
     assert.ok(ahead > 100 && resurrections > 20, `sources ahead ${ahead}, deletions asked for ${resurrections}`);
   });
 
-  it("keeps its missing ranges sorted, disjoint and exact", () => {
+  it("keeps its missing ranges sorted, disjoint and exact", async () => {
     const cut = fc.tuple(fc.nat(keys), fc.nat(keys)).map(([a, b]) => range(Math.min(a, b), Math.max(a, b) + 1));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(cut, { maxLength: 6 }), cut, fc.boolean(), (cuts, look, reverse) => {
         let missing: Missing = [everything];
         for (const one of cuts) missing = withoutRange(missing, one);

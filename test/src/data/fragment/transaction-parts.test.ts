@@ -1,7 +1,7 @@
 // A fragment's part of a transaction behaves like a batch, and commits whatever its size.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { limits } from "../../../../src/base/config/limits.js";
 import { digestOf } from "../../../../src/data/fragment/request-digest.js";
 import type { Phase, PhaseReply } from "../../../../src/data/query/phase.js";
@@ -113,7 +113,7 @@ describe("a large part of a transaction", () => {
 });
 
 describe("steps of a transaction on one key", () => {
-  it("have the same result as in a batch", () => {
+  it("have the same result as in a batch", async () => {
     const step = fc.tuple(
       fc.constantFrom(...(["insert", "put", "update", "delete", "check"] as const)),
       fc.constantFrom(undefined, undefined, 0, limits.recordWrites),
@@ -128,7 +128,7 @@ describe("steps of a transaction on one key", () => {
       part.tell(end(true), stepOf("check", "k"));
       assert.deepEqual(part.read("k"), batch.read("k"));
     });
-    fc.assert(property, {
+    await fc.assert(property, {
       seed: 1,
       numRuns: 500,
       examples: [

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { limits } from "../../../../src/base/config/limits.js";
 import { encodeOrReferToChanges, noRequests } from "../../../../src/data/fragment/request-set.js";
 import { createWindow, encodeWindowEntry } from "../../../../src/data/fragment/window.js";
@@ -53,9 +53,9 @@ describe("the request window", () => {
     assert.equal(window.find("1/0"), undefined);
   });
 
-  it("is the same window on every replica that saw the same records", () => {
+  it("is the same window on every replica that saw the same records", async () => {
     const record = fc.tuple(fc.integer({ min: 0, max: 400_000 }), fc.array(fc.nat(50), { maxLength: 4 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(record, { maxLength: 60 }), fc.nat(60), (records, restart) => {
         const first = memoryWindow();
         let second = memoryWindow();
@@ -96,10 +96,10 @@ describe("the request window", () => {
       assert.equal(window.stored.size, limits.requestWindowItems + 1);
     });
 
-    it("is the same on the primary and on a replica that is copied during writes and a raise of the version", () => {
+    it("is the same on the primary and on a replica that is copied during writes and a raise of the version", async () => {
       const step = fc.tuple(fc.nat(20_000), fc.nat(4), fc.constantFrom(10, 300, 900));
       const steps = fc.array(step, { minLength: 4, maxLength: 60, size: "max" });
-      fc.assert(
+      await fc.assert(
         fc.property(steps, fc.integer({ min: 1, max: 5 }), fc.nat(), (all, perChunk, raise) => {
           assertCopyConverges(all, perChunk, raise % all.length);
         }),
@@ -107,9 +107,11 @@ describe("the request window", () => {
     });
   });
 
-  it("is the same on the primary and on a replica that is copied during writes without a horizon", () => {
+  it("is the same on the primary and on a replica that is copied during writes without a horizon", async () => {
     const steps = fc.array(fc.tuple(fc.nat(60_000), fc.nat(3), fc.constant(10)), { minLength: 4, maxLength: 60 });
-    fc.assert(fc.property(steps, fc.integer({ min: 1, max: 5 }), (all, n) => assertCopyConverges(all, n, all.length)));
+    await fc.assert(
+      fc.property(steps, fc.integer({ min: 1, max: 5 }), (all, n) => assertCopyConverges(all, n, all.length)),
+    );
   });
 });
 

@@ -1,7 +1,7 @@
 // Compares index lookups with a full scan, for arbitrary documents, fields and filters.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareBytes, toHex } from "../../../../src/base/kernel/bytes.js";
 import type { StoreWrite } from "../../../../src/base/kernel/effect.js";
 import {
@@ -96,8 +96,8 @@ const rowsOf = (store: Shelf): StoreEntry[] => {
 };
 
 describe("index keys", () => {
-  it("sort like the values of one type, and are prefix-free", () => {
-    fc.assert(
+  it("sort like the values of one type, and are prefix-free", async () => {
+    await fc.assert(
       fc.property(scalar, scalar, (a, b) => {
         const [one, other] = [valueKey(a), valueKey(b)];
         assert.ok(one !== undefined && other !== undefined);
@@ -114,14 +114,14 @@ describe("index keys", () => {
 });
 
 describe("an index lookup", () => {
-  it("finds every matching row in order, paged in both directions, while rows change", () => {
+  it("finds every matching row in order, paged in both directions, while rows change", async () => {
     let planned = 0;
     let found = 0;
     const change = fc.tuple(
       fc.constantFrom(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10),
       fc.option(rows, { nil: undefined, freq: 9 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         indexes,
         fc.array(change, { minLength: 12, maxLength: 30 }),
@@ -174,8 +174,8 @@ describe("an index lookup", () => {
     );
   });
 
-  it("leaves no entry behind when the rows are gone", () => {
-    fc.assert(
+  it("leaves no entry behind when the rows are gone", async () => {
+    await fc.assert(
       fc.property(indexes, fc.array(smallDocuments, { maxLength: 9 }), (defs, documents) => {
         const store = new Shelf();
         const prepared = prepareIndexes(defs);

@@ -51,7 +51,7 @@ class Table {
       range: (from, to, reverse) => this.store.range(counted(from), to, reverse),
     };
     const { from, to } = indexesRange(prefix);
-    for (let cursor: Bytes | undefined = from; cursor !== undefined; ) {
+    for (let cursor: Bytes | undefined = from; cursor !== undefined;) {
       const slice: OrphanSlice = new OrphanSlice(store, prefix, indexes, cursor);
       this.store.commit(slice.deletions(), [], undefined);
       cursor = slice.next;

@@ -1,7 +1,7 @@
 // Aggregates: exact sums, and answers that do not depend on order or on how rows were split.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { limits } from "../../../../src/base/config/limits.js";
 import { pack } from "../../../../src/base/kernel/msgpack.js";
 import {
@@ -78,9 +78,9 @@ function abs(value: bigint): bigint {
 }
 
 describe("exact sums", () => {
-  it("are the nearest doubles to the sum and the mean", () => {
+  it("are the nearest doubles to the sum and the mean", async () => {
     let huge = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(doubles, { maxLength: 30 }), (numbers) => {
         const sum = createSum();
         for (const number of numbers) addToSum(sum, number);
@@ -98,8 +98,8 @@ describe("exact sums", () => {
     assert.ok(huge > 100, `only ${huge} sums held huge numbers`);
   });
 
-  it("do not depend on order or split", () => {
-    fc.assert(
+  it("do not depend on order or split", async () => {
+    await fc.assert(
       fc.property(fc.array(doubles, { maxLength: 30 }), fc.nat(30), fc.boolean(), (numbers, cut, swap) => {
         const plain = createSum();
         for (const number of numbers) addToSum(plain, number);
@@ -162,12 +162,12 @@ describe("aggregates", () => {
     assert.deepEqual(must(finishGroups(createGroups([["b"]], all))), []);
   });
 
-  it("give the same answer to the bit however rows are ordered and split", () => {
+  it("give the same answer to the bit however rows are ordered and split", async () => {
     const rows = fc.array(
       fc.tuple(smallDocuments, doubles).map(([document, n]): Document => ({ ...document, n })),
       { maxLength: 20 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(rows, fc.array(fc.nat(20), { maxLength: 4 }), (documents, cuts) => {
         const whole = finishGroups(groupsOf(documents));
         const merged = createGroups([["b"]], all);
@@ -219,8 +219,8 @@ describe("aggregates", () => {
     assert.ok(encodeGroups(groups).length <= groups.bytes);
   });
 
-  it("never underestimate their size", () => {
-    fc.assert(
+  it("never underestimate their size", async () => {
+    await fc.assert(
       fc.property(fc.array(smallDocuments, { maxLength: 20 }), (documents) => {
         const groups = groupsOf(documents.map((document, index) => ({ ...document, n: 1 / (index + 1) })));
         assert.ok(encodeGroups(groups).length <= groups.bytes);
@@ -236,7 +236,7 @@ describe("aggregates", () => {
     ]);
   });
 
-  it("reject malformed partial results without throwing", () => {
+  it("reject malformed partial results without throwing", async () => {
     const fresh = () => createGroups([["b"]], all);
     const wrong: unknown[] = [
       5,
@@ -255,7 +255,7 @@ describe("aggregates", () => {
         { b: "x", n: 1e300 },
       ]),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), fc.nat(255), (at, byte) => {
         const bent = sample.slice();
         bent[at % bent.length] = byte;

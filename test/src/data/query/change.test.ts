@@ -1,7 +1,7 @@
 // Field operators, which the primary evaluates.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { applyFieldChanges } from "../../../../src/data/query/apply-change.js";
 import { decodeChange, encodeChange } from "../../../../src/data/query/change.js";
 import type { Document } from "../../../../src/data/query/query.js";
@@ -17,13 +17,13 @@ function refusal(document: Document, change: unknown): string {
 }
 
 describe("change", () => {
-  it("adds decimal amounts exactly", () => {
+  it("adds decimal amounts exactly", async () => {
     let account: Document = { balance: 0.3 };
     for (let n = 0; n < 3; n++) account = changed(account, { balance: { add: -0.1, min: 0 } });
     assert.deepEqual(account, { balance: 0 });
     assert.equal(refusal(account, { balance: { add: -1e-20, min: 0 } }), "CONFLICT");
     const digits = fc.integer({ min: -1e14, max: 1e14 });
-    fc.assert(
+    await fc.assert(
       fc.property(digits, digits, fc.integer({ min: 0, max: 30 }), (a, b, scale) => {
         const [n = 0, add, sum] = [a, b, a + b].map((units) => Number(`${units}e-${scale}`));
         assert.deepEqual(changed({ n }, { n: { add, min: sum, max: sum } }), { n: sum });
@@ -96,7 +96,7 @@ describe("change", () => {
     for (const change of wrong) assert.equal(faultOf(decodeChange(change)).code, "BAD_REQUEST", JSON.stringify(change));
   });
 
-  it("round-trips through its encoding", () => {
+  it("round-trips through its encoding", async () => {
     const operand = fc.oneof(fc.integer(), fc.string({ unit: "grapheme" }), fc.boolean());
     const operation = fc.oneof(
       fc.record(
@@ -111,7 +111,7 @@ describe("change", () => {
       ...["set", "setIfAbsent", "least", "greatest"].map((op) => operand.map((value) => ({ [op]: value }))),
       fc.constant({ unset: true }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.dictionary(fc.stringMatching(/^[a-z]{1,8}$/), operation, { noNullPrototype: true }), (change) => {
         const decoded = must(decodeChange(change));
         assert.deepEqual(must(decodeChange(encodeChange(decoded))), decoded);

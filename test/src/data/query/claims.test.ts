@@ -1,7 +1,7 @@
 // Claims in unique indexes across fragments: when rows conflict, and how writes change claims.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { valueKey } from "../../../../src/data/indexes/value-key.js";
 import {
   type ClaimChange,
@@ -38,11 +38,11 @@ const keysOf = (document: Document, def = byMail): string[] =>
   must(claimsOf(def, document)).map((key) => Buffer.from(key).toString("hex"));
 
 describe("claims", () => {
-  it("conflict exactly when two rows share a non-null value, in a list or not", () => {
+  it("conflict exactly when two rows share a non-null value, in a list or not", async () => {
     const hex = (keys: readonly Uint8Array[]): string[] => keys.map((key) => Buffer.from(key).toString("hex"));
     const valueKeys = (field: Value): Uint8Array[] =>
       (Array.isArray(field) ? field : [field]).flatMap((one) => (one === null ? [] : (valueKey(one) ?? [])));
-    fc.assert(
+    await fc.assert(
       fc.property(value, value, (one, other) => {
         const meet = (a: string[], b: string[]): boolean => a.some((key) => b.includes(key));
         const expected = meet(hex(valueKeys(one)), hex(valueKeys(other)));

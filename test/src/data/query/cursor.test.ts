@@ -1,7 +1,7 @@
 // Cursors: they work for the query they came from, and for nothing else.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   decodeScanCursor,
   decodeWatchCursor,
@@ -23,12 +23,12 @@ const others = [
 ];
 
 describe("cursors", () => {
-  it("round-trip as text that needs no quoting", () => {
+  it("round-trip as text that needs no quoting", async () => {
     const marks = fc.array(
       fc.record({ fragment: fc.nat(), lsn: fc.nat(), seq: fc.maxSafeNat() }, { noNullPrototype: true }),
       { maxLength: 5 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), marks, (position, list) => {
         const scan = encodeScanCursor(mine, position, testHash);
         assert.match(scan, /^[A-Za-z0-9_-]+$/);
@@ -56,9 +56,9 @@ describe("cursors", () => {
       refused(decodeScanCursor(mine, wrong, testHash), "BAD_CURSOR", /not a cursor/);
   });
 
-  it("with any character changed are refused", () => {
+  it("with any character changed are refused", async () => {
     const cursor = encodeScanCursor(mine, Uint8Array.of(1, 2, 3), testHash);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(cursor.length - 1), fc.constantFrom("A", "b", "7", "_", "="), (at, letter) => {
         fc.pre(cursor[at] !== letter);
         refused(decodeScanCursor(mine, cursor.slice(0, at) + letter + cursor.slice(at + 1), testHash), "BAD_CURSOR");

@@ -1,7 +1,7 @@
 // Decoding of client requests: defaults, ranges, limits, error messages and paging.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { limits } from "../../../../src/base/config/limits.js";
 import { type Bytes, compareBytes } from "../../../../src/base/kernel/bytes.js";
 import type { FaultCode } from "../../../../src/base/kernel/fault.js";
@@ -94,8 +94,8 @@ describe("requests", () => {
     assert.deepEqual([get.deadlineMs, put.deadlineMs], [70, 70]);
   });
 
-  it("to write accept documents as values or as encoded bytes", () => {
-    fc.assert(
+  it("to write accept documents as values or as encoded bytes", async () => {
+    await fc.assert(
       fc.property(documents, (doc) => {
         const bytes = must(encodeDocument(doc));
         const [byValue, byBytes] = [doc, bytes].map((given) =>
@@ -338,7 +338,7 @@ describe("bad requests", () => {
     for (const [op, body, code, words] of cases) refused(decodeQuery(op, body, users, testHash), code, words);
   });
 
-  it("never make decoding throw", () => {
+  it("never make decoding throw", async () => {
     const fields = [
       "key",
       "keys",
@@ -373,7 +373,7 @@ describe("bad requests", () => {
       fc.dictionary(fc.constantFrom(...fields), fc.oneof(anything, fc.constantFrom("a", 5, ["a"], [{ op: "put" }]))),
     );
     let judged = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...queryOps), body, fc.constantFrom(users, series, posts), (op, given, table) => {
         const query = decodeQuery(op, given, table, testHash);
         if (query.ok) return;

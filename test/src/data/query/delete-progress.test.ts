@@ -15,7 +15,7 @@ describe("progress of a range delete", () => {
       const random = seededRandom(seed);
       const finished: number[] = [];
       let mark: DeleteMark | undefined;
-      for (let cursor = 0; cursor < table.length; ) {
+      for (let cursor = 0; cursor < table.length;) {
         const progress = new DeleteProgress(hash, mark);
         const end = cursor + 1 + random.below(15);
         const page = table.slice(cursor, end).filter(({ key }) => !finished.includes(key) || random.next() < 0.5);

@@ -1,7 +1,7 @@
 // Document validation, which must agree for encoded bytes and for values.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { limits } from "../../../../src/base/config/limits.js";
 import type { FaultCode } from "../../../../src/base/kernel/fault.js";
 import { pack, unpack } from "../../../../src/base/kernel/msgpack.js";
@@ -15,8 +15,8 @@ const bytes = (hex: string) => Uint8Array.from(Buffer.from(hex.replaceAll(" ", "
 const field = (hex: string) => bytes(`81 a1 61 ${hex}`);
 
 describe("documents", () => {
-  it("round-trip, and their encoding passes validation", () => {
-    fc.assert(
+  it("round-trip, and their encoding passes validation", async () => {
+    await fc.assert(
       fc.property(documents, (document) => {
         const encoded = must(encodeDocument(document));
         must(checkDocument(encoded));
@@ -26,7 +26,7 @@ describe("documents", () => {
     );
   });
 
-  it("never make the check throw; what passes it decodes to a storable value", () => {
+  it("never make the check throw; what passes it decodes to a storable value", async () => {
     let passed = 0;
     const bent = fc
       .tuple(documents, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 3 }), fc.nat(3))
@@ -35,7 +35,7 @@ describe("documents", () => {
         for (const [at, byte] of changes) encoded[at % encoded.length] = byte;
         return encoded.subarray(0, encoded.length - Math.min(cut, 1));
       });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(bent, fc.uint8Array({ maxLength: 60 })), (given) => {
         if (!checkDocument(given).ok) return;
         passed++;

@@ -1,7 +1,7 @@
 // Extracting selected fields must agree with decoding the whole document.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeDocument, encodeDocument } from "../../../../src/data/query/document.js";
 import { FieldExtract, fieldsOf } from "../../../../src/data/query/extract.js";
 import { matches } from "../../../../src/data/query/filter.js";
@@ -9,7 +9,7 @@ import type { Document } from "../../../../src/data/query/query.js";
 import { filters, names, smallDocuments, values } from "./values.js";
 
 describe("extract", () => {
-  it("reads each field as decoding the document does, and no other", () => {
+  it("reads each field as decoding the document does, and no other", async () => {
     const lengths = fc.constantFrom(0, 1, 23, 24, 31, 32, 255, 256, 65_535, 65_536);
     const value = fc.oneof(
       values,
@@ -21,7 +21,7 @@ describe("extract", () => {
     const name = fc.oneof(names, fc.constantFrom("été", "x".repeat(40)));
     const pairs = fc.array(fc.tuple(name, value), { maxLength: 20 });
     let judged = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(pairs, fc.array(name, { minLength: 1, maxLength: 4 }), (given, wanted) => {
         const encoded = encodeDocument(Object.fromEntries(given));
         if (!encoded.ok) return;
@@ -36,9 +36,9 @@ describe("extract", () => {
     assert(judged > 500, `${judged} fields were read`);
   });
 
-  it("extracts all fields that a filter uses", () => {
+  it("extracts all fields that a filter uses", async () => {
     let matched = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(smallDocuments, filters, (document, filter) => {
         const encoded = encodeDocument(document);
         if (!encoded.ok) return;

@@ -1,7 +1,7 @@
 // The syntax and evaluation of filters.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { limits } from "../../../../src/base/config/limits.js";
 import { decodeFilter, encodeFilter, matches } from "../../../../src/data/query/filter.js";
 import type { Document, Filter, Value } from "../../../../src/data/query/query.js";
@@ -57,9 +57,9 @@ describe("filters", () => {
     for (const filter of no) assert.equal(holds(filter, ann), false, JSON.stringify(filter));
   });
 
-  it("obey the laws of logic and order", () => {
+  it("obey the laws of logic and order", async () => {
     const hits = { yes: 0, no: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(filters, filters, smallDocuments, (a, b, document) => {
         const [left, right] = [matches(a, document), matches(b, document)];
         hits[left ? "yes" : "no"]++;
@@ -79,8 +79,8 @@ describe("filters", () => {
     assert.ok(hits.yes > 300 && hits.no > 300, `one-sided: ${JSON.stringify(hits)}`);
   });
 
-  it("round-trip through their encoding", () => {
-    fc.assert(
+  it("round-trip through their encoding", async () => {
+    await fc.assert(
       fc.property(filters, (filter) => assert.deepEqual(must(decodeFilter(encodeFilter(filter))), filter)),
       {
         numRuns: 2000,
@@ -90,7 +90,7 @@ describe("filters", () => {
     assert.deepEqual(must(decodeFilter(encodeFilter(deepest()))), deepest(), "also at the limit of depth");
   });
 
-  it("are rejected with the expected form, without throwing", () => {
+  it("are rejected with the expected form, without throwing", async () => {
     const cases: readonly (readonly [unknown, RegExp])[] = [
       [5, /must be an object/],
       [null, /must be an object/],
@@ -112,7 +112,7 @@ describe("filters", () => {
       [{ a: undefined }, /cannot be compared/],
     ];
     for (const [filter, words] of cases) refused(decodeFilter(filter), "BAD_FILTER", words);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.anything(), (given) => void decodeFilter(given)),
       { numRuns: 2000 },
     );
@@ -130,8 +130,8 @@ describe("filters", () => {
 });
 
 describe("the order of values", () => {
-  it("is total: antisymmetric, transitive, and equal only for what is the same", () => {
-    fc.assert(
+  it("is total: antisymmetric, transitive, and equal only for what is the same", async () => {
+    await fc.assert(
       fc.property(values, values, values, (a, b, c) => {
         assert.equal(Math.sign(compareValues(a, b)) + 0, Math.sign(-compareValues(b, a)) + 0);
         assert.equal(compareValues(a, a), 0);
@@ -143,10 +143,10 @@ describe("the order of values", () => {
     );
   });
 
-  it("ignores the order of fields, and compares strings by code point", () => {
+  it("ignores the order of fields, and compares strings by code point", async () => {
     assert.equal(compareValues({ a: 1, b: 2 }, { b: 2, a: 1 }), 0);
     assert.ok(compareText("\uffff", "\u{10000}") < 0);
-    fc.assert(
+    await fc.assert(
       fc.property(text, text, (a, b) => {
         assert.equal(Math.sign(compareText(a, b)), Math.sign(Buffer.compare(Buffer.from(a), Buffer.from(b))));
       }),

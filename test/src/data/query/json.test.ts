@@ -1,7 +1,7 @@
 // JSON forms, and the base64 beneath them.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { fromBase64, fromBase64Url, toBase64, toBase64Url } from "../../../../src/data/query/base64.js";
 import { fromJson, toExactJson, toJson } from "../../../../src/data/query/json.js";
 import type { Value } from "../../../../src/data/query/query.js";
@@ -10,8 +10,8 @@ import { must, refused } from "../../../results.js";
 import { values } from "./values.js";
 
 describe("base64", () => {
-  it("agrees with Node's encoder and decoder", () => {
-    fc.assert(
+  it("agrees with Node's encoder and decoder", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 50 }), (bytes) => {
         assert.equal(toBase64(bytes), Buffer.from(bytes).toString("base64"));
         assert.equal(toBase64Url(bytes), Buffer.from(bytes).toString("base64url"));
@@ -48,8 +48,8 @@ function canonicalZeros(value: Value): Value {
 }
 
 describe("JSON", () => {
-  it("keeps every value but the type of dates, also of objects that look like special ones", () => {
-    fc.assert(
+  it("keeps every value but the type of dates, also of objects that look like special ones", async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         assert.deepEqual(must(fromJson(JSON.parse(JSON.stringify(toJson(value))))), withoutDates(value));
       }),
@@ -57,8 +57,8 @@ describe("JSON", () => {
     );
   });
 
-  it("round-trips every value in exact mode", () => {
-    fc.assert(
+  it("round-trips every value in exact mode", async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         assert.deepEqual(must(fromJson(JSON.parse(JSON.stringify(toExactJson(value))))), canonicalZeros(value));
       }),

@@ -1,7 +1,7 @@
 // Merge patch and projection.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { projectBytes } from "../../../../src/data/fragment/project-row.js";
 import { decodeDocument, encodeDocument } from "../../../../src/data/query/document.js";
 import { mergePatch } from "../../../../src/data/query/patch.js";
@@ -36,8 +36,8 @@ describe("merge patch", () => {
     assert.deepEqual(target.keep, { a: 1 });
   });
 
-  it("is idempotent, and sets the given values", () => {
-    fc.assert(
+  it("is idempotent, and sets the given values", async () => {
+    await fc.assert(
       fc.property(smallDocuments, smallDocuments, (target, patch) => {
         const once = mergePatch(target, patch);
         assert.deepEqual(mergePatch(once, patch), once);
@@ -65,9 +65,9 @@ describe("projection", () => {
     assert.deepEqual(pick(), {});
   });
 
-  it("keeps the value at every path, also for encoded documents", () => {
+  it("keeps the value at every path, also for encoded documents", async () => {
     const paths: readonly FieldPath[] = [["a"], ["b", "a"], ["c", "b", "a"]];
-    fc.assert(
+    await fc.assert(
       fc.property(documents, (any) => {
         const projection = createProjection(paths);
         const picked = project(projection, any);

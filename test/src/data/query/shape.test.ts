@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { emptyBytes } from "../../../../src/base/kernel/bytes.js";
 import { createIndexCommand, explainPlan } from "../../../../src/data/indexes/explain.js";
 import type { ScanOp } from "../../../../src/data/query/exec.js";
@@ -46,9 +46,9 @@ describe("the shape of a query", () => {
     });
   });
 
-  it("does not depend on values, their number, the tenant or the order of conditions", () => {
+  it("does not depend on values, their number, the tenant or the order of conditions", async () => {
     const usual = scan({ a: "x", b: { in: ["x"] }, c: { prefix: "x" }, d: "x" });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.stringMatching(/^secret[a-z]{1,8}$/), { minLength: 1, maxLength: 8 }), (values) => {
         const [value] = values;
         const filter = { $tenant: value, $or: values.map((d) => ({ d })), c: { prefix: value }, b: { in: values } };

@@ -1,6 +1,6 @@
 // Generators of values, documents and filters for the query tests.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Document, Filter, Value } from "../../../../src/data/query/query.js";
 import { forbiddenNames } from "../../../../src/data/query/value.js";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareBytes } from "../../../../src/base/kernel/bytes.js";
 import { extrapolateKey } from "../../../../src/data/table/extrapolate.js";
 import { encodeKey } from "../../../../src/data/table/key.js";
@@ -34,7 +34,7 @@ describe("the extrapolation of keys", () => {
   for (const [name, [earlier, later, next]] of Object.entries(examples))
     it(`continues ${name}`, () => assert.deepEqual(extrapolateKey([earlier], [later], 2)?.[0], next));
 
-  it("returns only bounds beyond the later key", () => {
+  it("returns only bounds beyond the later key", async () => {
     const date = fc.date({ min: new Date(0), max: new Date(4e12), noInvalidDate: true });
     const kinds: fc.Arbitrary<KeyValue>[] = [
       fc.string(),
@@ -52,7 +52,7 @@ describe("the extrapolation of keys", () => {
       const [later, bound] = [encodeKey([b]), encodeKey([next])];
       assert.ok(later.ok && bound.ok && compareBytes(later.value, bound.value) < 0);
     });
-    fc.assert(property, { seed: 1, numRuns: 500 });
+    await fc.assert(property, { seed: 1, numRuns: 500 });
     assert.ok(found > 100);
   });
 });

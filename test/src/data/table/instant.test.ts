@@ -1,12 +1,12 @@
 // Which timestamp formats are accepted, and which are ambiguous.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { instantOfEpoch, parseInstant, readInstant } from "../../../../src/data/table/instant.js";
 
 describe("instants", () => {
-  it("read back every ISO string", () => {
-    fc.assert(
+  it("read back every ISO string", async () => {
+    await fc.assert(
       fc.property(fc.date({ noInvalidDate: true }), (date) => {
         assert.equal(parseInstant(date.toISOString())?.getTime(), date.getTime());
       }),

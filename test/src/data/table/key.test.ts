@@ -1,7 +1,7 @@
 // Keys: order, round trip, types, positions.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { limits } from "../../../../src/base/config/limits.js";
 import { type Bytes, compareBytes, toHex } from "../../../../src/base/kernel/bytes.js";
 import {
@@ -80,8 +80,8 @@ const rowKeys: fc.Arbitrary<RowKey> = fc.oneof(
 ) as fc.Arbitrary<RowKey>;
 
 describe("keys", () => {
-  it("preserve order when encoded, and round-trip", () => {
-    fc.assert(
+  it("preserve order when encoded, and round-trip", async () => {
+    await fc.assert(
       fc.property(rowKeys, rowKeys, (a, b) => {
         const [left, right] = [must(encodeKey(a)), must(encodeKey(b))];
         assert.equal(Math.sign(compareBytes(left, right)), Math.sign(compareLists(a, b)));
@@ -91,7 +91,7 @@ describe("keys", () => {
     );
   });
 
-  it("have exactly one valid encoding", () => {
+  it("have exactly one valid encoding", async () => {
     const noise = fc.oneof(
       fc.uint8Array({ maxLength: 24 }),
       fc
@@ -99,7 +99,7 @@ describe("keys", () => {
         .map((list) => Uint8Array.from(list)),
     );
     let decoded = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(noise, (bytes) => {
         const key = decodeKey(bytes);
         if (!key.ok) return;
@@ -136,8 +136,8 @@ describe("keys", () => {
 describe("positions", () => {
   const tables = [table("hash", anyKeys), table("range", anyKeys)];
 
-  it("decode to their keys, and other bytes are rejected", () => {
-    fc.assert(
+  it("decode to their keys, and other bytes are rejected", async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(...tables),
         keyValues,
@@ -158,8 +158,8 @@ describe("positions", () => {
     );
   });
 
-  it("keep the rows of a partition key together, in the order of their sort keys, apart from all others", () => {
-    fc.assert(
+  it("keep the rows of a partition key together, in the order of their sort keys, apart from all others", async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...tables), keyValues, keyValues, keyValues, (def, partition, other, sort) => {
         const { from, to } = must(rangeOfPartition(def, partition, testHash));
         const inside = (position: Bytes) => compareBytes(position, from) >= 0 && compareBytes(position, to) < 0;
@@ -171,7 +171,7 @@ describe("positions", () => {
     );
   });
 
-  it("of a prefix hold exactly the keys that begin with it", () => {
+  it("of a prefix hold exactly the keys that begin with it", async () => {
     const beginnings = fc.oneof(
       fc.tuple(
         fc.string({ unit: fc.constantFrom("\u0000", "a", "é"), maxLength: 2 }),
@@ -181,7 +181,7 @@ describe("positions", () => {
       fc.tuple(fc.array(keyValues, { maxLength: 2 }), fc.array(keyValues, { maxLength: 3 })),
     );
     let hits = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(beginnings, fc.boolean(), keyValues, ([prefix, plain], extend, sort) => {
         const value = (extend ? join(prefix, plain) : plain) as KeyValue;
         const { from, to } = must(rangeOfPrefix(new Uint8Array(0), prefix));

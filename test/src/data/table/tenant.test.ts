@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareBytes } from "../../../../src/base/kernel/bytes.js";
 import { positionOf, rangeOfPartition, rangeOfPrefix } from "../../../../src/data/table/key.js";
 import type { KeyValue, Partitioning, TenantKey } from "../../../../src/data/table/table.js";
@@ -51,7 +51,7 @@ describe("the tenant of a key", () => {
     assert.deepEqual([of("prefix:/", "acme"), of("partition", "acme")], [undefined, undefined]);
   });
 
-  it("of a range is that of every key in it", () => {
+  it("of a range is that of every key in it", async () => {
     const key = fc.string({ unit: fc.constantFrom("a", "/", "é", "è"), maxLength: 4 });
     const table = tableOf("prefix:/");
     let judged = 0;
@@ -63,7 +63,7 @@ describe("the tenant of a key", () => {
       judged++;
       assert.equal(tenantAt(table, middle), tenant);
     });
-    fc.assert(holds, { seed: 1, numRuns: 500 });
+    await fc.assert(holds, { seed: 1, numRuns: 500 });
     assert.ok(judged > 50);
   });
 
@@ -74,7 +74,7 @@ describe("the tenant of a key", () => {
 });
 
 describe("the group name of a tenant", () => {
-  it("is bounded, distinct and free of special characters", () => {
+  it("is bounded, distinct and free of special characters", async () => {
     const hostile = [
       "*",
       ">",
@@ -88,7 +88,10 @@ describe("the group name of a tenant", () => {
       "𝒜".repeat(40),
       "$(x)",
     ];
-    const random = fc.sample(fc.string({ unit: "binary", minLength: 1, maxLength: 90 }), { seed: 1, numRuns: 500 });
+    const random = await fc.sample(fc.string({ unit: "binary", minLength: 1, maxLength: 90 }), {
+      seed: 1,
+      numRuns: 500,
+    });
     const names = new Set([...hostile, ...random, `${"x".repeat(900)}1`, `${"x".repeat(900)}2`]);
     const groups = new Set([...names].map(tenantGroup));
     assert.equal(groups.size, names.size);

@@ -1,7 +1,7 @@
 // Tests forecasts in the first minutes, before any period is known.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { highIndex, medianIndex, quantileCount } from "../../../../src/prediction/forecast/quantiles.js";
 import { fitSeries, rebuildSeries } from "../../../../src/prediction/forecast/rebuild.js";
 import { createSeries, forecast, isRefitDue, observe } from "../../../../src/prediction/forecast/series.js";
@@ -42,9 +42,9 @@ const stretch = fc
 const histories = fc.array(stretch, { minLength: 1, maxLength: 4 }).map((stretches) => stretches.flat());
 
 describe("cold-start forecasts", () => {
-  it("keep the median within the recent range unless there is a season", () => {
+  it("keep the median within the recent range unless there is a season", async () => {
     let judged = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(histories, (values) => {
         const state = lived(values);
         if (state.past.period(0) > 0) return;
@@ -68,8 +68,8 @@ describe("cold-start forecasts", () => {
     for (const before of [4, 10, 40]) assert.deepEqual(medians(lived([...times(before, 100), 0, 0, 0])), times(12, 0));
   });
 
-  it("predict a constant load that starts after idleness, at any scale", () => {
-    fc.assert(
+  it("predict a constant load that starts after idleness, at any scale", async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 60 }),
         fc.constantFrom(0.01, 0.5, 1, 50, 1e6),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { profileSchema } from "../../../../src/control/ledger/event.js";
 import { profileWire } from "../../../../src/control/ledger/record.js";
 import type { TableDef } from "../../../../src/data/table/table.js";
@@ -37,8 +37,8 @@ describe("an announced event", () => {
     for (const [changes, start] of starts) assert.equal(event(changes).atMs, Date.parse(start), start);
   });
 
-  it("can be stored for a tenant of any name", () => {
-    fc.assert(
+  it("can be stored for a tenant of any name", async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: "grapheme", minLength: 1, maxLength: 80, size: "max" }), (tenant) => {
         assert.equal(tenantOfProfile(profileSchema.parse(profileWire(event({ tenant })))), tenant);
       }),

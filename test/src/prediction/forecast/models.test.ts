@@ -1,7 +1,7 @@
 // Tests each point model on a series that suits it, and on degenerate input.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 import { carveBlock, measureBlock } from "../../../../src/prediction/forecast/block.js";
 import { carveHistory, pushSlot } from "../../../../src/prediction/forecast/history.js";
@@ -125,14 +125,14 @@ describe("point models", () => {
       assert.ok(errorOf(kind, 1500, mixed, [48]) < 0.25, kind.names.join());
   });
 
-  it("all: return finite, non-negative values or no forecast", () => {
+  it("all: return finite, non-negative values or no forecast", async () => {
     const value = fc.oneof(
       fc.constant(0),
       fc.nat(1000),
       fc.double({ min: 0, max: 1e12, noNaN: true }),
       fc.constant(Number.NaN),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(value, { minLength: 1, maxLength: 150 }), fc.constantFrom(0, 5, 24), (values, period) => {
         for (const kind of modelKinds)
           for (const said of forecastOf(kind, values, [period]))

@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Random, seededRandom } from "../../../../src/base/kernel/random.js";
 import {
   addPaths,
@@ -60,7 +60,7 @@ function near(actual: number | undefined, wanted: number, share: number): void {
 const long = pathCount * 2;
 
 describe("joint paths", () => {
-  it("preserve each series' quantiles for any rank history", () => {
+  it("preserve each series' quantiles for any rank history", async () => {
     const increments = fc.array(fc.double({ min: 0, max: 50, noNaN: true }), {
       minLength: steps * quantileCount,
       maxLength: steps * quantileCount,
@@ -68,7 +68,7 @@ describe("joint paths", () => {
     const cells = fc.option(fc.uint8Array({ minLength: pathCount * steps, maxLength: pathCount * steps }), {
       nil: undefined,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(increments, cells, fc.nat(), (given, known, seed) => {
         let sum = 0;
         const quantiles = given.map((more, at) => {

@@ -1,7 +1,7 @@
 // Tests the detection of seasonal periods.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 import { carveBlock, measureBlock } from "../../../../src/prediction/forecast/block.js";
 import { carveHistory, pushSlot } from "../../../../src/prediction/forecast/history.js";
@@ -85,8 +85,8 @@ describe("period detection", () => {
     );
   });
 
-  it("is independent of scale", () => {
-    fc.assert(
+  it("is independent of scale", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 8, max: 200 }), fc.double({ min: 0.01, max: 1e6, noNaN: true }), (period, unit) => {
         const curve = made(1200, (slot, noise) => 10 + 8 * turn(slot, period) + noise);
         const [found = 0] = periodsOf(curve, 1000);

@@ -1,5 +1,5 @@
 import { deepStrictEqual, match, ok, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { TableDef } from "../../../../src/data/table/table.js";
 import {
   addDeclared,
@@ -138,8 +138,8 @@ describe("declared demand", () => {
       });
     });
 
-  it("shifts quantiles without making them cross or go negative", () => {
-    fc.assert(
+  it("shifts quantiles without making them cross or go negative", async () => {
+    await fc.assert(
       fc.property(
         row,
         fc.double({ min: -500, max: 500, noNaN: true }),
@@ -174,9 +174,9 @@ describe("declared demand", () => {
     );
   });
 
-  it("loses confidence when it fails to occur and regains it when it does, within bounds", () => {
+  it("loses confidence when it fails to occur and regains it when it does, within bounds", async () => {
     const amount = fc.double({ min: -1e6, max: 1e6, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.double({ min: 0, max: 1, noNaN: true }), amount, amount, (trust, promised, extra) => {
         const next = scoreDeclared(trust, promised, extra);
         ok(next >= 0 && next <= 1);

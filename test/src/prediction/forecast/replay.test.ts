@@ -1,7 +1,7 @@
 // Tests that replayed forecasts use no data from after their origin.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { quantileCount } from "../../../../src/prediction/forecast/quantiles.js";
 import { intervalOf, type ReplayShape, replay, type Samples } from "../../../../src/prediction/forecast/replay.js";
 import type { SeriesForecast } from "../../../../src/prediction/forecast/series.js";
@@ -32,8 +32,8 @@ const loads = fc.array(fc.oneof(fc.nat(200), fc.constant(Number.NaN), fc.double(
 });
 
 describe("forecasts of recorded load", () => {
-  it("don't change when what comes after their origin does", () => {
-    fc.assert(
+  it("don't change when what comes after their origin does", async () => {
+    await fc.assert(
       fc.property(loads, loads, fc.nat(19), (before, after, late) => {
         const origin = 20 + late;
         const known = before.slice(0, origin + 1);

@@ -1,7 +1,7 @@
 // Tests properties of every series: ordered quantiles, determinism, no look-ahead, and serialization.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { quantileCount } from "../../../../src/prediction/forecast/quantiles.js";
 import { fitSeries } from "../../../../src/prediction/forecast/rebuild.js";
 import {
@@ -45,8 +45,8 @@ function assertRow(row: Float64Array, from: number): void {
 }
 
 describe("forecast series", () => {
-  it("gives finite quantiles that never cross and are never negative", () => {
-    fc.assert(
+  it("gives finite quantiles that never cross and are never negative", async () => {
+    await fc.assert(
       fc.property(histories, (slots) => {
         const state = createSeries(shape);
         live(state, slots);
@@ -57,8 +57,8 @@ describe("forecast series", () => {
     );
   });
 
-  it("is deterministic, also across serialization", () => {
-    fc.assert(
+  it("is deterministic, also across serialization", async () => {
+    await fc.assert(
       fc.property(histories, histories, (before, after) => {
         const [one, other] = [createSeries(shape), createSeries(shape)];
         const slot = live(one, before);

@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { hashRange } from "../../../../src/data/table/key.js";
 import { createLoadAggregator, partsOfKey, rateIn, seriesKey } from "../../../../src/prediction/load/aggregator.js";
 import { mergeValues, splitValues, widthOf } from "../../../../src/prediction/load/inherit.js";
@@ -86,9 +86,9 @@ describe("load aggregator", () => {
     strictEqual(late.slot.counts.get(shop), 13);
   });
 
-  it("is independent of sample order and duplicates", () => {
+  it("is independent of sample order and duplicates", async () => {
     const seconds = Array.from({ length: 15 }, (_, index) => index);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.shuffledSubarray(
           [...seconds, ...seconds].map((second, index) => [second, index] as const),
@@ -115,10 +115,10 @@ describe("load aggregator", () => {
 });
 
 describe("load history after splits and merges", () => {
-  it("is divided into parts that add up", () => {
+  it("is divided into parts that add up", async () => {
     const value = fc.double({ min: 0, max: 1e6, noNaN: true });
     const values = fc.array(fc.oneof(value, fc.constant(Number.NaN)), { maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(values, fc.double({ min: 0, max: 1, noNaN: true }), (parent, upper) => {
         const heirs = [1 - upper, upper].map((share) => splitValues(parent, share));
         const whole = mergeValues(heirs.map((child) => ({ first: 7, values: child })));

@@ -1,5 +1,5 @@
 import { ok, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createCapacityMeter } from "../../../../src/prediction/load/capacity.js";
 import { fitCosts, priorCosts, type WorkDone } from "../../../../src/prediction/load/cost-model.js";
 import { loadKinds } from "../../../../src/prediction/load/kinds.js";
@@ -18,8 +18,8 @@ function near(actual: number | undefined, expected: number, share: number, what:
 }
 
 describe("a configured capacity", () => {
-  it("finds what each kind costs from intervals with different mixes, noise included", () => {
-    fc.assert(
+  it("finds what each kind costs from intervals with different mixes, noise included", async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.tuple(
@@ -42,13 +42,13 @@ describe("a configured capacity", () => {
     );
   });
 
-  it("fits non-negative costs for any samples", () => {
+  it("fits non-negative costs for any samples", async () => {
     const any = fc.record({
       spanMs: fc.double({ min: 1, max: 1e6, noNaN: true }),
       cpuMs: fc.double({ min: 0.001, max: 1e6, noNaN: true }),
       counts: fc.array(fc.integer({ min: 0, max: 100_000 }), { minLength: 9, maxLength: 9 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(any, { maxLength: 30 }), (works) => {
         const { perOpMs, idleMsPerS: idle } = fitCosts(works);
         for (const ms of [...perOpMs, idle]) ok(Number.isFinite(ms) && ms >= 0, `${ms}`);

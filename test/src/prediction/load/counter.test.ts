@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { addAnyCopy, addTo, addUnserved, addWork, createCounter } from "../../../../src/prediction/load/counter.js";
 import { groupOf, otherGroup, unnamedGroup } from "../../../../src/prediction/load/group.js";
 import { loadKinds } from "../../../../src/prediction/load/kinds.js";
@@ -48,12 +48,12 @@ describe("counting load", () => {
     strictEqual(counter.take()[0]?.ops[0]?.count, 1);
   });
 
-  it("limits the named groups without losing operations", () => {
+  it("limits the named groups without losing operations", async () => {
     const asked = fc.array(
       fc.record({ group: fc.integer({ min: 0, max: 40 }), kind: fc.integer({ min: 0, max: loadKinds.length - 1 }) }),
       { maxLength: 300 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(asked, { minLength: 1, maxLength: 5 }), (intervals) => {
         const counter = createCounter({ named: 4, counted: 9 });
         for (const ops of intervals) {

@@ -1,7 +1,7 @@
 // Tests the compression of many series' history into a few curves.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { gatherCurves, maxCurveParts, maxCurveSlots, maxCurves } from "../../../../src/prediction/load/curves.js";
 
 const slotMs = 300_000;
@@ -41,7 +41,7 @@ describe("curves of load", () => {
     );
   });
 
-  it("hold all of the load, however many series there are", () => {
+  it("hold all of the load, however many series there are", async () => {
     const sizes = fc.array(
       fc.record({ size: fc.integer({ min: 0, max: 50 }), hour: fc.integer({ min: 0, max: 23 }) }),
       {
@@ -49,7 +49,7 @@ describe("curves of load", () => {
         maxLength: 200,
       },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, (all) => {
         const series = all.map(({ size, hour }, at) => ({ fragment: at + 1, first: 0, values: wave(size, hour, 1) }));
         const { curves, parts } = gatherCurves(series, slotMs);

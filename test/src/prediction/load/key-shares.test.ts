@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareBytes } from "../../../../src/base/kernel/bytes.js";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 import { blendedShares, differsFrom, piecesOf } from "../../../../src/prediction/load/key-shares.js";
@@ -36,8 +36,8 @@ describe("pieces of a sampled load", () => {
     assert.deepEqual(hot(400), [{ from: undefined, share: 1, isIndivisible: true }]);
   });
 
-  it("begin at distinct, allowed keys, and share the whole load", () => {
-    fc.assert(
+  it("begin at distinct, allowed keys, and share the whole load", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.nat(2000), { minLength: 1, maxLength: 200 }),
         fc.integer({ min: 2, max: 32 }),

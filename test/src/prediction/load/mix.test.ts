@@ -1,18 +1,18 @@
 // Tests a primary's estimate of its fragment's workload mix.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createMixMeter } from "../../../../src/prediction/load/mix.js";
 
 describe("mix of a fragment's load", () => {
-  it("covers all replicas using only the primary's counts", () => {
+  it("covers all replicas using only the primary's counts", async () => {
     const load = fc.record({
       strong: fc.integer({ min: 0, max: 1000 }),
       anyCopy: fc.integer({ min: 0, max: 1000 }),
       writes: fc.integer({ min: 0, max: 1000 }),
       copies: fc.integer({ min: 1, max: 5 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(load, ({ strong, anyCopy, writes, copies }) => {
         fc.pre(strong + anyCopy + writes >= 500);
         const meter = createMixMeter();

@@ -1,5 +1,5 @@
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pack } from "../../../../src/base/kernel/msgpack.js";
 import { loadKinds } from "../../../../src/prediction/load/kinds.js";
 import { decodeSample, encodeSample, noLoad, packSample, type Sample } from "../../../../src/prediction/load/sample.js";
@@ -68,8 +68,8 @@ const empty: Sample = {
 };
 
 describe("load samples on the wire", () => {
-  it("survive a round trip", () => {
-    fc.assert(
+  it("survive a round trip", async () => {
+    await fc.assert(
       fc.property(sample, (given) => {
         const decoded = decodeSample(packSample(given));
         deepStrictEqual(decoded.ok && decoded.value, given);
@@ -88,7 +88,7 @@ describe("load samples on the wire", () => {
     strictEqual(bytes < 24_000, true, `${bytes} bytes`);
   });
 
-  it("reject invalid input without throwing", () => {
+  it("reject invalid input without throwing", async () => {
     const wire = encodeSample(empty) as unknown[];
     const bent = (at: number, value: unknown) => wire.map((old, index) => (index === at ? value : old));
     const foreign = [
@@ -107,7 +107,7 @@ describe("load samples on the wire", () => {
       [...wire, "more"],
     ];
     for (const body of foreign) strictEqual(decodeSample(pack(body)).ok, false, JSON.stringify(body));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         decodeSample(bytes);
       }),

@@ -1,5 +1,5 @@
 import { ok, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createCapacityMeter } from "../../../../src/prediction/load/capacity.js";
 import { loadKinds } from "../../../../src/prediction/load/kinds.js";
 import { createSlowdown, minShare } from "../../../../src/prediction/load/slowdown.js";
@@ -46,12 +46,12 @@ describe("a node that is slower than its load explains", () => {
     ok(shareWith(0) < 0.5);
   });
 
-  it("reports between 10 % and 100 % of its capacity", () => {
+  it("reports between 10 % and 100 % of its capacity", async () => {
     const interval = fc.record({
       readMs: fc.option(fc.double({ min: 0, max: 1e6, noNaN: true }), { nil: undefined }),
       use: fc.double({ min: 0, max: 3, noNaN: true }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(interval), (intervals) => {
         const slowdown = createSlowdown();
         for (const one of intervals) {

@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pack } from "../../../../src/base/kernel/msgpack.js";
 import { loadKinds } from "../../../../src/prediction/load/kinds.js";
 import { decodeSample, encodeSample, noLoad, type Sample } from "../../../../src/prediction/load/sample.js";
@@ -19,14 +19,14 @@ const sample = (tallies: Sample["tallies"]): Sample => ({
 });
 
 describe("tallies", () => {
-  it("count each operation once by outcome and latency bucket, and survive a round trip", () => {
+  it("count each operation once by outcome and latency bucket, and survive a round trip", async () => {
     const noted = fc.record({
       table: fc.nat(3),
       kind: fc.nat(loadKinds.length - 1),
       ending: fc.constantFrom(...endings),
       micros: fc.nat(4_000_000),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(noted, { minLength: 1, maxLength: 50 }), (all) => {
         const tallies = createTallies();
         for (const { table, kind, ending, micros } of all) noteIn(tallies.of(2, table), kind, ending, micros / 1000);

@@ -1,5 +1,5 @@
 import { strictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Op } from "../../../../src/data/query/exec.js";
 import { addTo, createCounter } from "../../../../src/prediction/load/counter.js";
 import { createUnservedLoad } from "../../../../src/prediction/load/unserved.js";
@@ -44,8 +44,8 @@ describe("rejected demand", () => {
     strictEqual(settle(9000), 10);
   });
 
-  it("equals the number of operations never served, for any retry pattern", () => {
-    fc.assert(
+  it("equals the number of operations never served, for any retry pattern", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.record({ beginsMs: fc.nat(5000), tries: fc.integer({ min: 1, max: 6 }), isServed: fc.boolean() })),
         (callers) => {

@@ -1,7 +1,7 @@
 // Tests the steps of scale-out and scale-in, including cancellation and failures.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ScaledNode } from "../../../../src/prediction/scaling/nodes.js";
 import {
   figuresOf,
@@ -97,10 +97,10 @@ describe("scale-in", () => {
 });
 
 describe("scaling steps", () => {
-  it("reach the target and never release a node that has replicas", () => {
+  it("reach the target and never release a node that has replicas", async () => {
     const number = fc.integer({ min: 1, max: 8 });
     const turn = fc.record({ wanted: number, mood: fc.constantFrom("does", "does", "sleeps", "oneTooMany", "loses") });
-    fc.assert(
+    await fc.assert(
       fc.property(number, fc.array(turn, { maxLength: 30 }), (first, turns) => {
         let nodes: ScaledNode[] = Array.from({ length: first }, (_, at) => node(`n${at + 1}`));
         let [order, next, nowMs] = [{ ...calm, nodes: first }, first + 1, 0];

@@ -1,7 +1,7 @@
 // Tests the scaling of nodes that are the pods of a StatefulSet.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ScaledNode } from "../../../../src/prediction/scaling/nodes.js";
 import {
   figuresOf,
@@ -81,14 +81,14 @@ describe("scaling a StatefulSet", () => {
     }
   });
 
-  it("never stops a pod that has replicas, however late the autoscaler acts, and reaches the target", () => {
+  it("never stops a pod that has replicas, however late the autoscaler acts, and reaches the target", async () => {
     const turn = fc.record({
       wanted: fc.integer({ min: 3, max: 8 }),
       acts: fc.boolean(),
       fault: fc.constantFrom("none", "none", "away", "lost"),
       victim: fc.nat(7),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(turn, { minLength: 1, maxLength: 40 }), (turns) => {
         const last = turns.at(-1)?.wanted ?? 3;
         const calm = Array.from({ length: 12 }, () => ({ wanted: last, acts: true, fault: "heals", victim: 0 }));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { batchPeriodMs, nextPull } from "../../../../src/replication/log/pull-pace.js";
 
 describe("the pace of pulls", () => {
@@ -26,14 +26,14 @@ describe("the pace of pulls", () => {
     assert.ok(following(0, 2000).pull.heartbeatMs > following(1, 60_000).pull.heartbeatMs);
   });
 
-  it("never delays a backlog or an expedited record, and always asks for what NATS accepts", () => {
+  it("never delays a backlog or an expedited record, and always asks for what NATS accepts", async () => {
     const result = fc.record({
       records: fc.nat(4096),
       bytes: fc.nat(2 ** 21),
       spanMs: fc.double({ min: 0, max: 60_000, noNaN: true }),
       pending: fc.nat(3),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(result, fc.boolean(), (last, isExpedited) => {
         const { pull, pauseMs } = nextPull(last, isExpedited);
         assert.ok(pauseMs >= 0 && pauseMs <= (isExpedited || last.pending > 0 ? 0 : batchPeriodMs));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeShared, encodeShared } from "../../../../src/replication/log/shared-message.js";
 import { testHash } from "../../../hash.js";
 import { must } from "../../../results.js";
@@ -10,15 +10,15 @@ const entry = fc.record({ fragment: count, anchorSeq: count, lsn: count, bytes: 
 const message = fc.record({ number: count, previousSeq: count, entries: fc.array(entry) }, plain);
 
 describe("shared message of the log", () => {
-  it("round-trips through its encoding", () => {
-    fc.assert(
+  it("round-trips through its encoding", async () => {
+    await fc.assert(
       fc.property(message, (one) => assert.deepEqual(must(decodeShared(encodeShared(one, testHash), testHash)), one)),
       { seed: 1 },
     );
   });
 
-  it("is rejected if it is truncated or a bit of its directory is flipped", () => {
-    fc.assert(
+  it("is rejected if it is truncated or a bit of its directory is flipped", async () => {
+    await fc.assert(
       fc.property(message, fc.nat(), (one, at) => {
         const bytes = encodeShared(one, testHash);
         assert.equal(decodeShared(bytes.subarray(0, at % bytes.length), testHash).ok, false);

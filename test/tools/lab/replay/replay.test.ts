@@ -1,7 +1,7 @@
 // Tests the parts of a replay that need no cluster: resampling, demand, arrivals and violation counting.
 
 import { strict as assert } from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 import { arrivalsOf, createDemand, poisson } from "../../../../tools/lab/replay/demand.js";
 import { Meter } from "../../../../tools/lab/replay/meter.js";
@@ -75,8 +75,8 @@ describe("replay: demand", () => {
 });
 
 describe("replay: arrivals", () => {
-  it("depend only on the seed, ascend, and match the rate", () => {
-    fc.assert(
+  it("depend only on the seed, ascend, and match the rate", async () => {
+    await fc.assert(
       fc.property(fc.integer(), (seed) => {
         const draw = (): number[] => [...arrivalsOf(() => 50, 20_000, seededRandom(seed))];
         const whole = draw();

@@ -1,7 +1,7 @@
 // Tests the consistency checkers on hand-written valid and invalid histories.
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Entry } from "../../../../../tools/lab/workload/keys/history.js";
 import { checkLinearizable } from "../../../../../tools/lab/workload/keys/linearizable.js";
 import {
@@ -278,15 +278,15 @@ describe("linearizability per key", () => {
   });
   const draws = fc.uniqueArray(draw, { minLength: 1, maxLength: 60, selector: ({ at: moment }) => moment });
 
-  it("accepts every history of a correct register", () => {
-    fc.assert(
+  it("accepts every history of a correct register", async () => {
+    await fc.assert(
       fc.property(draws, (made) => assert.deepEqual(checkLinearizable(behaved(made)).violations, [])),
       { numRuns: 300 },
     );
   });
 
-  it("rejects every such history in which a later read sees an older row", () => {
-    fc.assert(
+  it("rejects every such history in which a later read sees an older row", async () => {
+    await fc.assert(
       fc.property(draws, (made) => {
         const history = behaved(made.map((one) => ({ ...one, lost: false })));
         const first = put(at(1, 2), "k", "first", 0.5);
