@@ -47,14 +47,15 @@ export function tlsOptionsOf(files: TlsPaths | undefined, servers: readonly stri
 }
 
 /**
- * For a server given by IP address the library passes no host name, so Node checks for `localhost`. In that case a
- * certificate for any configured IP address is accepted, since all of them are intended servers.
+ * A server given by IP address may have a certificate for any configured address, since all of them are intended
+ * servers. On this machine, it may also have one for `localhost`.
  */
 function identityCheck(ips: readonly string[]): TlsOptions["checkServerIdentity"] {
   return (host, certificate) => {
     const problem = checkServerIdentity(host, certificate);
-    if (problem === undefined || host !== "localhost") return problem;
-    return ips.some((ip) => checkServerIdentity(ip, certificate) === undefined) ? undefined : problem;
+    if (problem === undefined || isIP(host) === 0) return problem;
+    const names = host === "127.0.0.1" || host === "::1" ? [...ips, "localhost"] : ips;
+    return names.some((name) => checkServerIdentity(name, certificate) === undefined) ? undefined : problem;
   };
 }
 
