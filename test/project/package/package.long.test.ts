@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdir, readFile, rename, symlink } from "node:fs/promises";
+import { cp, readdir, readFile, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { startCluster } from "../../../cluster/index.js";
@@ -128,12 +128,12 @@ describe("package", function () {
   });
 
   it("stays on LMDB where RocksDB's binary is missing", async () => {
-    const binaries = join(project.installed, "node_modules", "@harperfast");
+    // This copy of the binding takes precedence over the linked one, and cannot find the repository's binary.
+    const copies = join(project.installed, "node_modules");
+    for (const name of ["@harperfast/rocksdb-js", "@harperfast/extended-iterable", "ordered-binary"])
+      await cp(join(root, "node_modules", name), join(copies, name), { recursive: true });
     await project.write("common.cjs", common);
-    await rename(binaries, `${binaries}.hidden`);
-    const said = await project
-      .run(process.execPath, ["common.cjs"])
-      .finally(() => rename(`${binaries}.hidden`, binaries));
+    const said = await project.run(process.execPath, ["common.cjs"]).finally(() => rm(copies, { recursive: true }));
     assert.match(said, /\{"born":1815\}\ntrue ALREADY_RUNNING\ndata\.mdb,lock\.mdb$/m);
   });
 
