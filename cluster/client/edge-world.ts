@@ -72,10 +72,7 @@ export async function openEdgeWorld(connection: Connection, isBackup = false): P
   /** The client is closing, and any further outgoing messages release locks. */
   let isReleasingLocks = false;
   let isOver = false;
-  let ended = (): void => undefined;
-  const end = new Promise<void>((resolve) => {
-    ended = resolve;
-  });
+  const { promise: end, resolve: ended } = Promise.withResolvers<void>();
 
   const inbox = openInbox(connection);
   const timers = createTimers((actor, name) => kernel.deliver(actor, { kind: "woke", name }));

@@ -13,10 +13,7 @@ export function createRowTurns(): RowTurns {
   const turns = createRowQueues<() => void>();
   return {
     async inTurn(rows, timeoutMs, work) {
-      let begin = (): void => undefined;
-      const turn = new Promise<void>((resolve) => {
-        begin = resolve;
-      });
+      const { promise: turn, resolve: begin } = Promise.withResolvers<void>();
       const isFirst = turns.enter(begin, rows);
       try {
         if (!isFirst) await waitAtMost(turn, timeoutMs);

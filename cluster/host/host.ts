@@ -257,10 +257,7 @@ function createEnd(
   world: () => HostWorld,
 ): End {
   let ending: Promise<void> | undefined;
-  let settle: (why: string) => void = () => undefined;
-  const failed = new Promise<string>((resolve) => {
-    settle = resolve;
-  });
+  const { promise: failed, resolve: settle } = Promise.withResolvers<string>();
 
   async function closeAll(flush: boolean): Promise<void> {
     void service()?.close();

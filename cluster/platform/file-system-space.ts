@@ -9,8 +9,7 @@ export interface FileSystemSpace {
   readonly totalBytes: number;
 }
 
-/** Older versions of Node do not report `frsize`. */
-type Counts = Pick<StatsFs, "blocks" | "bfree" | "bavail" | "bsize"> & { readonly frsize?: number };
+type Counts = Pick<StatsFs, "blocks" | "bfree" | "bavail" | "bsize" | "frsize">;
 
 /** Blocks are counted in `frsize`. `bsize` is the preferred size of a transfer, which may be far larger. */
 export function spaceIn({ blocks, bfree, bavail, bsize, frsize }: Counts): FileSystemSpace {

@@ -95,10 +95,7 @@ const sameSignalMs = 1_000;
 function shutdownSignals() {
   let isAsked = false;
   let signalledAtMs = Number.NEGATIVE_INFINITY;
-  let resolve: () => void = () => undefined;
-  const asked = new Promise<void>((settle) => {
-    resolve = settle;
-  });
+  const { promise: asked, resolve } = Promise.withResolvers<void>();
   const ask = (): void => {
     isAsked = true;
     resolve();

@@ -68,7 +68,7 @@ export class TableLoader {
 
   async load(source: LoadSource, options: LoadOptions): Promise<LoadResult> {
     const run = { rows: 0, expired: 0, left: [] as PositionRange[], obstacle: undefined as string | undefined };
-    const todo = options.loaded.reduce<readonly PositionRange[]>(withoutRange, [allPositions]).slice();
+    const remaining = options.loaded.reduce<readonly PositionRange[]>(withoutRange, [allPositions]).slice();
     let loaded = options.loaded;
     let turn: Promise<unknown> = Promise.resolve();
     const inTurn = <T>(step: () => Promise<T>): Promise<T> => {
@@ -79,7 +79,7 @@ export class TableLoader {
     const builds = new Map<string, number>();
     await inLanes(this.workers.threads + 1, async (hasFailed) => {
       while (!hasFailed()) {
-        const next = await inTurn(() => this.takeNext(todo));
+        const next = await inTurn(() => this.takeNext(remaining));
         if (next === undefined) return;
         const { fragment, part } = next;
         const count = (builds.get(fragment.from) ?? 0) + 1;
@@ -94,7 +94,7 @@ export class TableLoader {
           await inTurn(() => options.onLoaded(outcome, loaded));
         } else if (outcome?.mayRetry === true && count < maxBuilds) {
           await pause(count * rebuildAfterMs, this.workers.signal ?? new AbortController().signal);
-          await inTurn(async () => todo.push(part));
+          await inTurn(async () => remaining.push(part));
         } else {
           run.left.push(part);
           run.obstacle ??= outcome?.why;
@@ -120,8 +120,8 @@ export class TableLoader {
       if (result !== undefined)
         await Promise.all([split(fragment, keys.slice(0, middle)), split(result.child, keys.slice(middle + 1))]);
     };
-    for (const todo = [allPositions]; ;) {
-      const next = await this.takeNext(todo);
+    for (const remaining = [allPositions]; ;) {
+      const next = await this.takeNext(remaining);
       if (next === undefined) return;
       const pieces = Math.ceil(source.bytesIn(next.part) / targetFragmentBytes);
       if (pieces > 1 && next.fragment.obstacle === undefined)
@@ -130,14 +130,14 @@ export class TableLoader {
   }
 
   /** Removes the beginning of the first range, up to the end of its fragment. */
-  private async takeNext(todo: PositionRange[]): Promise<{ fragment: Fragment; part: PositionRange } | undefined> {
-    todo.sort((a, b) => compareBytes(a.from, b.from));
-    for (let range = todo[0]; range !== undefined;) {
+  private async takeNext(remaining: PositionRange[]): Promise<{ fragment: Fragment; part: PositionRange } | undefined> {
+    remaining.sort((a, b) => compareBytes(a.from, b.from));
+    for (let range = remaining[0]; range !== undefined;) {
       const fragment = await this.describe(range);
       // The router's view may be behind a split.
       const part = contains(fragment.range, range.from) ? intersect(fragment.range, range) : undefined;
       if (part === undefined) continue;
-      todo.splice(0, 1, ...withoutRange([range], part));
+      remaining.splice(0, 1, ...withoutRange([range], part));
       return { fragment, part };
     }
     return undefined;

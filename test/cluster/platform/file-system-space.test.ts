@@ -9,8 +9,7 @@ describe("the space of a file system", () => {
     assert.deepEqual(spaceIn({ ...counts, bsize: 2 ** 20, frsize: 4096 }), expected);
   });
 
-  it("is counted in blocks if Node reports no fragment size", () => {
-    assert.deepEqual(spaceIn({ ...counts, bsize: 4096 }), expected);
+  it("is counted in blocks if the file system reports no fragment size", () => {
     assert.deepEqual(spaceIn({ ...counts, bsize: 4096, frsize: 0 }), expected);
   });
 });

@@ -20,7 +20,7 @@ export class Commands {
 
   /** `wrapper` is a command that runs the rest of its arguments. */
   start(args: readonly string[], wrapper: readonly string[] = []): { child: ChildProcess; ended: Promise<Ended> } {
-    const { promise: ended, resolve } = deferred<Ended>();
+    const { promise: ended, resolve } = Promise.withResolvers<Ended>();
     const [program = "", ...rest] = [...wrapper, process.execPath, cli, ...args];
     const options = { env: { ...process.env, FORESHARD_URL: this.url }, maxBuffer: 2 ** 26 };
     const child = execFile(program, rest, options, (_error, out, errors) =>
@@ -55,14 +55,6 @@ export class Commands {
   close(): void {
     for (const child of this.children) child.kill("SIGKILL");
   }
-}
-
-function deferred<T>(): { readonly promise: Promise<T>; readonly resolve: (value: T) => void } {
-  let resolve: (value: T) => void = () => undefined;
-  const promise = new Promise<T>((settle) => {
-    resolve = settle;
-  });
-  return { promise, resolve };
 }
 
 /** A time after every write acknowledged so far, and before every later one. */
