@@ -20,6 +20,7 @@ import type { Cast, Shape } from "./cast.js";
 import { damageLeft } from "./check/damage.js";
 import { judge } from "./check/judge.js";
 import { longestCopyMs, unsettled } from "./check/replicas.js";
+import { checkRequests } from "./check/requests.js";
 import { type Thrash, ThrashMeter } from "./check/thrash.js";
 import { foldLedger, followLedgers } from "./check/views.js";
 import { witnessOf } from "./check/witness.js";
@@ -216,6 +217,7 @@ export function run(options: RunOptions): Run {
     late.push(`${finals.left + finals.failed} of the final reads were not answered`);
   const copiesMs = copiesInARow * longestCopyMs(world, ledgers(), profile.copy.floorBytesPerS);
   let waitsFor = settle(world, ledgers, timeouts.agreeMs + copiesMs);
+  const earlyRequests = checkRequests(world, witness, ledgers(), clients.history, options.hash);
   // Only a comparison of replicas can detect corruption in rows that are no longer accessed.
   if (waitsFor === undefined && faults.flipAtRest())
     waitsFor = settle(world, ledgers, timeouts.comparisonMs + copiesMs);
@@ -231,6 +233,7 @@ export function run(options: RunOptions): Run {
     feeds: watchers.feeds,
     watched,
     services: [services.verdict(), ...transactions.verdicts(), people.verdict()],
+    earlyRequests,
     lateTries,
     needed,
   });

@@ -28,6 +28,8 @@ export interface Case {
   readonly feeds: readonly Feed[];
   readonly watched: boolean;
   readonly services: readonly CheckResult[];
+  /** The check of the request ids when the replicas first agreed. They may all have aged by the end of the run. */
+  readonly earlyRequests: CheckResult;
   /** Duplicates of a request may arrive late, so a rejected write may still be applied. */
   readonly lateTries: boolean;
   /** The minimum number of operations for a run of this length. */
@@ -37,6 +39,7 @@ export interface Case {
 export function judge(what: Case): readonly CheckResult[] {
   const { world, witness, folded, history, hash, needed, lateTries } = what;
   const views = folded.map(({ view }) => view);
+  const [early, last] = [what.earlyRequests, checkRequests(world, witness, views, history, hash)];
   return [
     {
       checker: "nothing threw",
@@ -53,7 +56,7 @@ export function judge(what: Case): readonly CheckResult[] {
     checkReplicas(world, views, hash),
     checkIndexes(world, views),
     ...what.services,
-    checkRequests(world, witness, views, history, hash),
+    { ...last, judged: early.judged + last.judged, violations: [...early.violations, ...last.violations] },
     checkDamage(world, views, 0),
     {
       checker: "overload rejections",
