@@ -44,7 +44,7 @@ export const storageTuning = {
   warningMs: 14 * dayMs,
   warningReach: 30,
   /** The bytes of all replicas that a restore stores in a second, as `bench large` measures it. */
-  restoreBytesPerS: 100 * 1024 * 1024,
+  restoreBytesPerS: 90 * 1024 * 1024,
   /** Later times are reported as never. */
   maxAheadMs: 3650 * dayMs,
   /** The period over which read rates are measured. */
