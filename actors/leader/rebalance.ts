@@ -48,7 +48,7 @@ export function planMoves(state: LeaderState, draft: Draft, context: Context): v
   // After an election, a node that has not reported yet may have parked rows.
   if (context.nowMs < state.sessions.inheritedUntilMs() && ring.nodes.some(({ id }) => !state.sessions.get(id))) return;
   state.moves.arrivals.observe(ring, draft.view, state.sessions, context.nowMs);
-  const budget = new MoveBudget(state, draft.view, context.wallMs);
+  const budget = new MoveBudget(state, draft.view, context);
   const room = new DiskRoom(state, draft);
   const round = {
     state,

@@ -1,7 +1,8 @@
 // Starts and stops nodes on this machine to match the node count that the leader or an operator requests.
 // - Only a node that has been released is stopped. Its folder is parked only after the cluster has removed the
 //   node; if the release was revoked meanwhile, the node is restarted.
-// - New nodes take the lowest free numbers, and start together.
+// - New nodes take the lowest free numbers, and start together as far as the cores allow. A start keeps a core busy,
+//   and one is left for the requests of the other nodes.
 
 import * as z from "zod";
 import type { Result } from "../../src/base/kernel/fault.js";
@@ -11,6 +12,8 @@ export interface OwnNodes {
   /** Nodes that are running or restarting. */
   ids(): readonly string[];
   start(): Promise<Result<string>>;
+  /** The cores that the nodes share. */
+  readonly cores: number;
   /** Stops a node gracefully, without restarting it. */
   leave(id: string): Promise<unknown>;
   /** Restarts a node on its existing folder. */
@@ -70,6 +73,16 @@ export function scaleOwnNodes(own: OwnNodes, pauseMs = removalPollMs): OwnScaler
     own.notice(`an additional node failed to start: ${started.fault.message}; retrying`);
     return false;
   }
+  /** Starts no further node after a failure. */
+  async function startMany(count: number, target: Target, stop: AbortSignal): Promise<boolean[]> {
+    const started: boolean[] = [];
+    let left = count;
+    const lane = async (): Promise<void> => {
+      while (left-- > 0 && !stop.aborted && !started.includes(false)) started.push(await start(target));
+    };
+    await Promise.all(Array.from({ length: Math.max(1, Math.ceil(own.cores) - 1) }, lane));
+    return started;
+  }
 
   return {
     async follow(figures, stop) {
@@ -80,7 +93,7 @@ export function scaleOwnNodes(own: OwnNodes, pauseMs = removalPollMs): OwnScaler
       }
       // After a failure, one node shows whether starts work again.
       const length = Math.min(figures.running - own.ids().length, failures > 0 ? 1 : Number.POSITIVE_INFINITY);
-      const started = await Promise.all(Array.from({ length }, () => start(figures)));
+      const started = await startMany(length, figures, stop);
       if (started.includes(false)) skipped = Math.min(maxSkippedPolls, 2 ** failures++);
       else if (started.length > 0) failures = 0;
     },

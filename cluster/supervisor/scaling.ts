@@ -12,6 +12,7 @@ import { fixedNodes } from "../../src/base/config/policy.js";
 import { fail, type Result } from "../../src/base/kernel/fault.js";
 import { subjects } from "../../src/base/names/subjects.js";
 import type { Log } from "../platform/log.js";
+import { availableCores } from "../platform/threads.js";
 import { askCluster } from "../runtime/ask-cluster.js";
 import type { Inbox } from "../runtime/inbox.js";
 import { IncidentReporter } from "../runtime/incident-reporter.js";
@@ -177,6 +178,7 @@ export function ownNodes(ports: Parts): OwnNodes {
   const starting = new Set<string>();
   return {
     // A permanently failed node is not counted, so that it gets replaced.
+    cores: availableCores(),
     ids: () => nodesOf(supervisor, ({ isGivenUp }) => !isGivenUp),
     async start() {
       const taken = new Set([...nodesOf(supervisor), ...starting]);

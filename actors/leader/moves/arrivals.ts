@@ -13,6 +13,8 @@ import { moveTuning } from "../tuning.js";
 const arrivalMs = 15_000;
 /** Time for the sources of moves to report what they have parked. */
 const reportMs = 2000;
+/** How long the next node of a scale-out may take to start on the same machine. */
+const startMs = 3000;
 
 export class Arrivals {
   private ring: Ring | undefined;
@@ -48,6 +50,11 @@ export class Arrivals {
 
   areCatchingUp(nowMs: number): boolean {
     return this.catchUps.size > 0 || nowMs - this.caughtUpMs < reportMs;
+  }
+
+  /** Whether a scale-out has delivered some of its nodes, and the next is about to follow. */
+  isNextStarting({ scaling, nodes }: ClusterView, nowMs: number): boolean {
+    return nodes.size < (scaling?.nodes ?? 0) && nowMs - this.changedMs < startMs;
   }
 
   areExpected(nowMs: number): boolean {

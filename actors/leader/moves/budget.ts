@@ -3,6 +3,7 @@
 // fragments there are.
 // Invariant: a machine without moves can start one, so a resize ends however slow the nodes are.
 
+import type { Context } from "../../../src/base/kernel/context.js";
 import type { NodeId } from "../../../src/base/names/subjects.js";
 import type { MoveView } from "../../../src/control/ledger/move.js";
 import type { ClusterView } from "../../../src/control/ledger/view.js";
@@ -12,7 +13,7 @@ import { policyOf } from "../planner.js";
 import type { Sessions } from "../sessions.js";
 import type { LeaderState } from "../state.js";
 import { moveTuning } from "../tuning.js";
-import { concurrentMovesOf, slowedMachines } from "./pace.js";
+import { concurrentMovesOf, type SharedMachine, sharedMachines } from "./pace.js";
 
 /** Light moves involve at most this fraction of an average node's replicas at once. */
 const lightShare = 1 / 12;
@@ -33,7 +34,8 @@ export function isCollectingSteps(
 ): boolean {
   if (view.moves.size === 0 || commands.length > 0) return false;
   const replicas = view.moves.size === 1 ? 0 : Math.max(...[...view.held.values()].map(({ size }) => size));
-  const nodes = Math.max(0, ...[...slowedMachines(reportsOf(sessions)).values()].map((machine) => machine.nodes));
+  const slowed = [...sharedMachines(reportsOf(sessions)).values()].filter(({ pace }) => pace < 1);
+  const nodes = Math.max(0, ...slowed.map((machine) => machine.nodes));
   const pauseMs = Math.max(recordPause.perReplicaMs * replicas, recordPause.perNodeMs * nodes);
   return pauseMs >= recordPause.minMs && nowMs - appendedAtMs < Math.min(pauseMs, recordPause.maxMs);
 }
@@ -42,9 +44,15 @@ function reportsOf(sessions: Sessions): NodeCapacity[] {
   return [...sessions.entries()].flatMap(([, { power }]) => power ?? []);
 }
 
+/** Nodes that are starting take the cores that the machine can spare. */
+function allowedEnds({ pace, maxEnds }: SharedMachine, isStarting: boolean): number {
+  if (isStarting && maxEnds < moveTuning.perCluster) return 0;
+  return pace < 1 ? Math.min(maxEnds, pace * moveTuning.perCluster) : maxEnds;
+}
+
 export class MoveBudget {
   private readonly used = new Map<NodeId, number>();
-  /** The ends of moves that each slowed machine can still take. */
+  /** The ends of moves that each shared machine can still take. */
   private readonly leftOnMachine = new Map<string, number>();
   private left: number;
   private readonly lightCost: number;
@@ -53,15 +61,16 @@ export class MoveBudget {
   constructor(
     private readonly state: LeaderState,
     view: ClusterView,
-    wallMs: number,
+    { nowMs, wallMs }: Context,
   ) {
     const { partitions } = state.config;
     const replicas = (partitions * sum([...view.held.values()].map(({ size }) => size))) / Math.max(1, view.held.size);
     this.lightCost = 1 / Math.min(maxLightPerCopy, Math.max(1, (lightShare * replicas) / moveTuning.perNode));
     this.left = moveTuning.perCluster / partitions;
     this.copyShare = policyOf(view).prices.copyShare;
-    for (const [machine, { pace }] of slowedMachines(reportsOf(state.sessions)))
-      this.leftOnMachine.set(machine, (moveTuning.perCluster * pace) / partitions);
+    const isStarting = state.moves.arrivals.isNextStarting(view, nowMs);
+    for (const [machine, shared] of sharedMachines(reportsOf(state.sessions)))
+      this.leftOnMachine.set(machine, allowedEnds(shared, isStarting) / partitions);
     const isLight = ({ id, phase, startedMs }: MoveView): boolean =>
       state.moves.light.has(id) && (phase !== "copying" || wallMs - startedMs < maxLightCopyMs);
     for (const move of view.moves.values()) this.spend(move.from, move.to, isLight(move));

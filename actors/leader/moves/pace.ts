@@ -31,20 +31,36 @@ export function concurrentMovesOf(report: NodeCapacity | undefined, copyShare: n
   return concurrentMovesAt(utilizationOf(report), latency, copyShareAt(copyShare, report.cpuLimit));
 }
 
-export interface SlowedMachine {
+export interface SharedMachine {
   readonly nodes: number;
-  /** That of its slowest node. */
+  /** That of its slowest node, or 1 if a node is overloaded. */
   readonly pace: number;
+  /** The sources and destinations of moves that its cores can run beside the requests. */
+  readonly maxEnds: number;
 }
 
 /** Nodes that share a machine delay each other, so one move on each of them may already be too many. */
-export function slowedMachines(reports: readonly NodeCapacity[]): Map<string, SlowedMachine> {
-  const machines = new Map<string, SlowedMachine>();
-  for (const { machine, movePace = 1 } of reports) {
-    if (machine === undefined) continue;
-    const { nodes = 0, pace = 1 } = machines.get(machine) ?? {};
-    machines.set(machine, { nodes: nodes + 1, pace: Math.min(pace, movePace) });
-  }
-  for (const report of reports) if (utilizationOf(report) >= 1) machines.delete(report.machine ?? "");
-  return new Map([...machines].filter(([, { nodes, pace }]) => nodes > 1 && pace < 1));
+export function sharedMachines(reports: readonly NodeCapacity[]): Map<string, SharedMachine> {
+  const machines = new Map<string, SharedMachine>();
+  for (const [machine, own] of Map.groupBy(reports, ({ machine }) => machine))
+    if (machine !== undefined && own.length > 1)
+      machines.set(machine, { nodes: own.length, pace: paceOf(own), maxEnds: maxEndsOf(own) });
+  return machines;
+}
+
+function paceOf(reports: readonly NodeCapacity[]): number {
+  const isOverloaded = reports.some((report) => utilizationOf(report) >= 1);
+  return isOverloaded ? 1 : Math.min(...reports.map(({ movePace = 1 }) => movePace));
+}
+
+/**
+ * A move keeps about one core busy, unless its nodes have smaller quotas. More moves than that would end no sooner, so
+ * this limit holds under overload too. The pace alone reacts too late, because a node cannot see how long a request
+ * has waited while it had no core.
+ */
+function maxEndsOf(reports: readonly NodeCapacity[]): number {
+  if (reports.every(({ qps }) => qps === 0)) return Number.POSITIVE_INFINITY;
+  const endsOf = ({ machineCores = Number.POSITIVE_INFINITY, cpuLimit = 1 }: NodeCapacity): number =>
+    machineCores / Math.min(1 / 2, cpuLimit);
+  return Math.min(...reports.map(endsOf));
 }

@@ -33,6 +33,8 @@ export const nodeCapacitySchema = z.object({
   workPerCore: positive.optional(),
   /** A machine id, equal for nodes that run on the same operating system kernel. */
   machine: z.string().max(256).optional(),
+  /** The cores of that machine. Absent before 0.5. */
+  machineCores: positive.optional(),
   /** The CPU quota in cores at the time of the heartbeat. The other figures change only with each sample. */
   cpuLimit: positive.optional(),
   pressure: pressureSchema.optional(),

@@ -72,6 +72,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
   let peersWorkPerQuery = 1;
   let nodesOnMachine = 1;
   const atStart = resources?.take();
+  const machine = { machine: resources?.machine, machineCores: atStart?.cpu.machine.cores };
   let cores = Math.min(1, atStart?.cpu.quota?.cores ?? 1);
   const diskMeter = atStart?.disk && new DiskMeter(atStart.disk, options.diskReadsPerSecond);
   const diskCapacity = new DiskCapacity();
@@ -149,7 +150,7 @@ export function createCapacityMeter(limit: CapacityLimit | undefined, options: M
 
   /** The report without any slowdown. */
   function healthy(): NodeCapacity {
-    const common = { ...load, machine: resources?.machine, cpuLimit, pressure, movePace: delays.pacer.pace };
+    const common = { ...load, ...machine, cpuLimit, pressure, movePace: delays.pacer.pace };
     if (configured !== undefined)
       return { ...common, capacityQps: configured.qps, basis: "configured", source: "configured", uncertainty: 1 };
     const capacityWork = Math.min(diskWork, cores * efficiency.workPerCore);

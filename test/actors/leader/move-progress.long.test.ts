@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import type { MoveInfo } from "../../../cluster/client/index.js";
 import { resizeLines } from "../../../scripts/cli/move-lines.js";
 import type { ReplicaStatus } from "../../../src/api/protocol/control.js";
+import type { NodeCapacity } from "../../../src/prediction/load/capacity-report.js";
 import { createTable, Sim } from "./world.js";
 
 const mib = 1024 * 1024;
@@ -42,24 +43,43 @@ describe("the copies of a resize", () => {
     );
   });
 
-  it("follow the slowest node of a shared machine, unless one is overloaded", () => {
-    const moves = (machineOf: (node: number) => string, qps: number): number => {
-      const sim = new Sim();
-      sim.startMember("c1");
-      const start = (node: number) => {
-        const one = sim.startNode(`n${node}`);
-        one.power = { qps, capacityQps: 100, basis: "configured", machine: machineOf(node), movePace: 0.25 };
-        return one;
-      };
-      for (const node of [1, 2, 3, 4]) start(node);
-      sim.pass(3000);
-      assert.ok("done" in sim.admin(createTable("users", 32, 1)));
-      for (const { odd } of [5, 6, 7, 8].map(start))
-        for (const id of sim.view().fragments.keys()) odd.set(id, { state: "copying" });
-      sim.pass(6000);
-      return sim.view().moves.size;
+  /** Four nodes join four others, and their copies never end. */
+  function joining(powerOf: (node: number) => Partial<NodeCapacity>): Sim {
+    const sim = new Sim();
+    sim.startMember("c1");
+    const start = (node: number) => {
+      const one = sim.startNode(`n${node}`);
+      one.power = { qps: 10, capacityQps: 100, basis: "configured", machine: "m", ...powerOf(node) };
+      return one;
     };
-    assert.deepEqual([moves((node) => `m${node}`, 10), moves(() => "m", 10), moves(() => "m", 120)], [4, 2, 16]);
+    for (const node of [1, 2, 3, 4]) start(node);
+    sim.pass(3000);
+    assert.ok("done" in sim.admin(createTable("users", 32, 1)));
+    for (const { odd } of [5, 6, 7, 8].map(start))
+      for (const id of sim.view().fragments.keys()) odd.set(id, { state: "copying" });
+    sim.pass(6000);
+    return sim;
+  }
+  const movesWith = (power: Partial<NodeCapacity>): number => joining(() => power).view().moves.size;
+
+  it("follow the slowest node of a shared machine, unless one is overloaded", () => {
+    const apart = joining((node) => ({ machine: `m${node}`, movePace: 0.25 })).view().moves.size;
+    assert.deepEqual([apart, movesWith({ movePace: 0.25 }), movesWith({ movePace: 0.25, qps: 120 })], [4, 2, 16]);
+  });
+
+  it("are one for each core of a shared machine that serves requests, even if a node is overloaded", () => {
+    const cases = [
+      { machineCores: 2 },
+      { machineCores: 2, qps: 120 },
+      { machineCores: 6 },
+      { machineCores: 2, qps: 0 },
+    ];
+    assert.deepEqual(cases.map(movesWith), [2, 2, 6, 16]);
+  });
+
+  it("are more on a shared machine whose nodes have small quotas, and on separate machines", () => {
+    const apart = joining((node) => ({ machine: `m${node}`, machineCores: 1 })).view().moves.size;
+    assert.deepEqual([movesWith({ machineCores: 2, cpuLimit: 0.1 }), apart], [10, 16]);
   });
 
   it("are more at once if they land on parked rows", () => {

@@ -27,6 +27,7 @@ describe("local nodes", () => {
     const ids = ["n1", "n2", "n3"];
     const did: string[] = [];
     const own: OwnNodes = {
+      cores: 8,
       ids: () => ids,
       async start() {
         const id = `n${ids.length + 1}`;
@@ -61,16 +62,20 @@ describe("local nodes", () => {
     assert.deepEqual(did, [], "no node was released");
   });
 
-  it("start together", async () => {
-    let starts = 0;
-    const start = async () => {
-      starts++;
-      await Promise.resolve();
-      assert.equal(starts, 4);
-      return ok("n");
-    };
-    await machine({ start }).scaler.follow({ ...calm, running: 7 }, going);
-    assert.equal(starts, 4);
+  it("start together, but leave a core for requests", async () => {
+    async function mostAtOnce(cores: number): Promise<number> {
+      let [running, most, starts] = [0, 0, 0];
+      const start = async () => {
+        most = Math.max(most, ++running);
+        await Promise.resolve();
+        running--;
+        return ok(`n${++starts}`);
+      };
+      await machine({ start, cores }).scaler.follow({ ...calm, running: 8 }, going);
+      assert.equal(starts, 5);
+      return most;
+    }
+    assert.deepEqual(await Promise.all([16, 3, 0.5].map(mostAtOnce)), [5, 2, 1]);
   });
 
   it("keep their folder and restart if needed again during shutdown", async () => {
