@@ -70,7 +70,7 @@ export function inputOf(round: InputRound): { readonly input: PlanInput; readonl
       const fragment = view.fragments.get(id);
       return fragment !== undefined && disks.fits(to, fragment, "planned", from);
     },
-    isResizing: workload.isMeasured && !isSettled(round),
+    isResizing: !isSettled(round),
     isAfterDeclaredPeak: Math.abs(wallMs - planner.declarations.endedMs) < Math.min(averagedMs, 3 * policy.roundMs),
     startedBytes: started.reduce((sum, { fragment }) => sum + bytesOf(state, view, fragment), 0),
   };
