@@ -11,6 +11,8 @@ export type MeasuredResizes = Readonly<Record<"out" | "in", readonly number[]>>;
 const sizeClasses = 8;
 const keptPerClass = 12;
 const quantile = 0.9;
+/** Fewer times do not contain that quantile: the next resize exceeds the longest of n in one case of n + 1. */
+const minForQuantile = 9;
 
 function classOf(from: number, to: number): number {
   return Math.min(sizeClasses - 1, Math.floor(Math.log2(Math.abs(to - from))));
@@ -75,7 +77,13 @@ function plannedTimes(byClass: readonly (readonly number[] | undefined)[]): numb
   let ms = 0;
   return Array.from({ length: sizeClasses }, (_, size) => {
     const sorted = byClass[size]?.toSorted((a, b) => a - b);
-    ms = sorted === undefined ? Math.SQRT2 * ms : Math.max(ms, sorted[Math.ceil(quantile * sorted.length) - 1] ?? 0);
+    ms = sorted === undefined ? Math.SQRT2 * ms : Math.max(ms, highQuantileOf(sorted));
     return ms;
   });
+}
+
+/** The margin on a few times is a third for one, and a tenth for four. It suits times that vary by about 15 %. */
+function highQuantileOf(sorted: readonly number[]): number {
+  const margin = Math.max(1, minForQuantile / sorted.length) ** (1 / 8);
+  return Math.round(margin * (sorted[Math.ceil(quantile * sorted.length) - 1] ?? 0));
 }

@@ -26,7 +26,7 @@ describe("the measured times of resizes", () => {
   it("are kept by direction and size, so that a small resize does not shorten a large one", () => {
     const resizer = new Resizer(10).to(4, 28).to(10, 14);
     for (let turn = 0; turn < 20; turn++) resizer.to(9, 9).to(10, 5, { lagMs: 2 });
-    assert.deepEqual([resizer.ms(3, 9), resizer.ms(4, 5), resizer.ms(9, 3), resizer.ms(5, 4)], [14, 7, 28, 9]);
+    assert.deepEqual([resizer.ms(3, 9), resizer.ms(4, 5), resizer.ms(9, 3), resizer.ms(5, 4)], [18, 7, 37, 9]);
   });
 
   it("are a high quantile, and are extrapolated to larger sizes", () => {
@@ -35,9 +35,15 @@ describe("the measured times of resizes", () => {
     assert.deepEqual([resizer.ms(4, 5), resizer.ms(4, 8)], [20, 40]);
   });
 
+  it("have a margin that shrinks as they become enough for that quantile", () => {
+    const resizer = new Resizer(5);
+    const planned = Array.from({ length: 10 }, () => resizer.to(4, 1).to(5, 100).ms(4, 5));
+    assert.deepEqual([planned[0], planned[3], planned[8], planned[9]], [132, 111, 100, 100]);
+  });
+
   it("leave out first copies, and resizes during which a node is down", () => {
     const resizer = new Resizer(3).to(4, 500).to(3, 10).to(4, 300, { isNodeDown: true });
-    assert.deepEqual([resizer.ms(3, 4), resizer.ms(4, 3)], [0, 10]);
+    assert.deepEqual([resizer.ms(3, 4), resizer.ms(4, 3)], [0, 13]);
   });
 
   it("make the plan start a large scale-out earlier", () => {
