@@ -12,10 +12,10 @@ import { loadRuns, saveRuns } from "../comparison/saved-runs.js";
 import { heads, rowsOf, type SavedRuns } from "../comparison/scaling.js";
 import { totalLoadsOf } from "../comparison/total-loads.js";
 import { type ClusterOptions, ScaledCluster } from "../experiment/cluster.js";
-import { type Day, dayOf, maxNodes, minNodes, nodeCapacity, type Periods, speed } from "../experiment/day.js";
+import { type Day, dayOf, maxNodes, nodeCapacity, type Periods, speed } from "../experiment/day.js";
 import { predictPredictive, rivalFor } from "../experiment/prediction.js";
 import { type DayResult, policies, type Score, scoreOf, verdictsOf } from "../experiment/score.js";
-import { runPredictive, runReactive } from "../experiment/trial.js";
+import { runPredictive, runReactive, timeResizes } from "../experiment/trial.js";
 import { integerIn, numberIn } from "../live/arguments.js";
 import { type Cleanup, runTrial } from "../live/cleanup.js";
 import { printChecked, printProgress, printTable } from "../live/figures.js";
@@ -90,7 +90,7 @@ async function check(cleanup: Cleanup): Promise<boolean> {
   const scaled = await ScaledCluster.start(cleanup, options);
   // Every node gets parked rows, as in a cluster that has scaled before.
   await scaled.resize(maxNodes);
-  const resizeMs = Math.max(await scaled.resize(minNodes + 1), await scaled.resize(day.fixedNodes));
+  const resizeMs = await timeResizes(scaled, day);
   const result: DayResult = {
     ...{ name: day.name, hasJobs: options.jobs === true, fixedNodes: day.fixedNodes, resizeMs },
     fixedNodeHours: day.fixedNodes * hours,

@@ -20,6 +20,15 @@ const reportLagSeconds = 3;
 
 const secondsOf = (traceMs: number): number => Math.round(traceMs / speed / 1000);
 
+/** The longer of a scale-in and a scale-out. They run under load, because moves are then paced. */
+export async function timeResizes(scaled: ScaledCluster, day: Day): Promise<number> {
+  const player = new Player(scaled.client.table(tableName), scaled.rows);
+  const fewNodes = minNodes + 1;
+  const resizes = async (): Promise<number> =>
+    Math.max(await scaled.resize(fewNodes), await scaled.resize(day.fixedNodes));
+  return observing(resizes(), () => player.play(() => (fewNodes * usableQps) / 2, 1), 0);
+}
+
 export async function runPredictive(scaled: ScaledCluster, day: Day): Promise<Observed> {
   const { cluster, client } = scaled;
   await scaled.resize(day.fixedNodes);
