@@ -72,18 +72,23 @@ export class ResizeTimes {
   }
 }
 
-/** A larger resize is never faster. Until one has been seen, its time grows with the root of its size. */
+/**
+ * A larger resize is never faster. Until a size has been seen, its time is extrapolated with the root of the size. That
+ * includes smaller sizes, or several small steps would seem faster than the large one that was measured.
+ */
 function plannedTimes(byClass: readonly (readonly number[] | undefined)[]): number[] {
-  let ms = 0;
-  return Array.from({ length: sizeClasses }, (_, size) => {
-    const sorted = byClass[size]?.toSorted((a, b) => a - b);
-    ms = sorted === undefined ? Math.SQRT2 * ms : Math.max(ms, highQuantileOf(sorted));
+  const known = Array.from({ length: sizeClasses }, (_, size) => byClass[size] && highQuantileOf(byClass[size]));
+  const first = known.findIndex((time) => time !== undefined);
+  let ms = (known[first] ?? 0) / Math.SQRT2 ** (first + 1);
+  return known.map((time) => {
+    ms = time === undefined ? Math.SQRT2 * ms : Math.max(ms, time);
     return ms;
   });
 }
 
 /** The margin on a few times is a third for one, and a tenth for four. It suits times that vary by about 15 %. */
-function highQuantileOf(sorted: readonly number[]): number {
+function highQuantileOf(times: readonly number[]): number {
+  const sorted = times.toSorted((a, b) => a - b);
   const margin = Math.max(1, minForQuantile / sorted.length) ** (1 / 8);
   return Math.round(margin * (sorted[Math.ceil(quantile * sorted.length) - 1] ?? 0));
 }

@@ -35,6 +35,11 @@ describe("the measured times of resizes", () => {
     assert.deepEqual([resizer.ms(4, 5), resizer.ms(4, 8)], [20, 40]);
   });
 
+  it("are extrapolated to smaller sizes, so that two steps do not seem faster than one", () => {
+    const resizer = new Resizer(10).to(4, 1).to(10, 100);
+    assert.deepEqual([resizer.ms(4, 5), resizer.ms(4, 7), resizer.ms(4, 10)], [66, 93, 132]);
+  });
+
   it("have a margin that shrinks as they become enough for that quantile", () => {
     const resizer = new Resizer(5);
     const planned = Array.from({ length: 10 }, () => resizer.to(4, 1).to(5, 100).ms(4, 5));
