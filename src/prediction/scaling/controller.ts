@@ -10,7 +10,7 @@ import { nodesFor, resizeSlots, type ScalingConditions, withinBounds } from "./c
 import type { KnownAhead, PlannedResize } from "./day-plan.js";
 import { LoadRegression } from "./regression.js";
 import { Replay, type Review } from "./replay.js";
-import { calmSlots, safeNodes } from "./safety.js";
+import { awaitsFall, calmSlots, safeNodes } from "./safety.js";
 import { type TotalForecast, totalForecastOf } from "./total-forecast.js";
 
 export interface ClusterNow extends KnownAhead {
@@ -90,6 +90,8 @@ export class ScalingController {
     };
     const hold = decision.wanted < present ? this.holdReason(now) : undefined;
     if (hold !== undefined) atLeast(present, `${hold}; keeping the node count`);
+    if (awaitsFall(present, decision.wanted, needed))
+      atLeast(present, "the load has yet to fall; keeping the node count");
     const floor = now.floors?.[Math.min(daySlots - 1, resizeSlots(conditions, this.slotMs, present, present + 1))] ?? 0;
     atLeast(floor, `the data needs ${floor} nodes`);
     atLeast(safeNodes(needed, serving), `the current load needs ${needed} nodes`);

@@ -1,7 +1,7 @@
 // The node count of a cluster in a replay. It follows a policy and the safety rule, one resize at a time.
 
 import { nodesFor, resizeSlots, type ScalingConditions, withinBounds } from "./conditions.js";
-import { calmSlots, safeNodes } from "./safety.js";
+import { awaitsFall, calmSlots, safeNodes } from "./safety.js";
 
 export class ModelledCluster {
   /** It is resized from one count to the other until `readyAt`. */
@@ -35,9 +35,10 @@ export class ModelledCluster {
   resize(conditions: ScalingConditions, slot: number, load: number, policy: (present: number) => number): void {
     if (slot + 1 < this.readyAt) return;
     const present = withinBounds(conditions, this.to);
-    const safe = safeNodes(nodesFor(conditions, load), present);
+    const [wanted, needed] = [policy(present), nodesFor(conditions, load)];
+    const holds = slot < this.calmAt || awaitsFall(present, wanted, needed);
     this.from = present;
-    this.to = withinBounds(conditions, Math.max(policy(present), safe, slot < this.calmAt ? present : 0));
+    this.to = withinBounds(conditions, Math.max(wanted, safeNodes(needed, present), holds ? present : 0));
     if (this.to !== present) this.readyAt = slot + 1 + resizeSlots(conditions, this.slotMs, present, this.to);
   }
 }

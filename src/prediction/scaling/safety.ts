@@ -10,3 +10,11 @@ export const calmSlots = 6;
 export function safeNodes(needed: number, serving: number): number {
   return Math.min(needed, maxGrowth * serving);
 }
+
+/**
+ * Whether a scale-in to `wanted` should wait for the load to fall. Removing only the few nodes that it allows now would
+ * delay the removal of the others by a whole resize.
+ */
+export function awaitsFall(present: number, wanted: number, needed: number): boolean {
+  return wanted < needed && needed < present && present - needed < (present - wanted) / 2;
+}

@@ -165,6 +165,13 @@ describe("the scaling controller", () => {
     assert.match(cluster.decide().why, /overloaded recently/);
   });
 
+  it("waits for the load to fall rather than begin a scale-in with a small part of it", () => {
+    const cluster = new ScaledCluster(noisy(wave), 4);
+    const planned = cluster.decide({ present: 20 }).wanted;
+    const wantedAt = (load: number): number => cluster.decide({ present: 20, load }).wanted;
+    assert.deepEqual([18.5, planned + 0.5, planned - 0.5].map(wantedAt), [20, planned + 1, planned]);
+  });
+
   it("removes no node if a quarter of the last day is missing, or for 30 minutes after an overload", () => {
     const withGap = (slots: number): ScaledCluster => {
       const load = noisy(wave);
