@@ -44,9 +44,19 @@ function reportsOf(sessions: Sessions): NodeCapacity[] {
   return [...sessions.entries()].flatMap(([, { power }]) => power ?? []);
 }
 
+function hasFewCores(machine: SharedMachine | undefined): boolean {
+  return machine !== undefined && machine.maxEnds < moveTuning.perCluster;
+}
+
+/** Whether the node and others serve requests on a machine that can run only a few moves or splits beside them. */
+export function sharesFewCores(sessions: Sessions, node: NodeId): boolean {
+  return hasFewCores(sharedMachines(reportsOf(sessions)).get(sessions.get(node)?.power?.machine ?? ""));
+}
+
 /** Nodes that are starting take the cores that the machine can spare. */
-function allowedEnds({ pace, maxEnds }: SharedMachine, isStarting: boolean): number {
-  if (isStarting && maxEnds < moveTuning.perCluster) return 0;
+function allowedEnds(machine: SharedMachine, isStarting: boolean): number {
+  if (isStarting && hasFewCores(machine)) return 0;
+  const { pace, maxEnds } = machine;
   return pace < 1 ? Math.min(maxEnds, pace * moveTuning.perCluster) : maxEnds;
 }
 
@@ -73,7 +83,12 @@ export class MoveBudget {
       this.leftOnMachine.set(machine, allowedEnds(shared, isStarting) / partitions);
     const isLight = ({ id, phase, startedMs }: MoveView): boolean =>
       state.moves.light.has(id) && (phase !== "copying" || wallMs - startedMs < maxLightCopyMs);
-    for (const move of view.moves.values()) this.spend(move.from, move.to, isLight(move));
+    for (const move of view.moves.values()) {
+      const cost = this.costOf(isLight(move));
+      this.spendOnNodes(move.from, move.to, cost);
+      // A copy that is stretched until its deadline needs little CPU, and would hold up a resize for that long.
+      if (move.deadlineMs <= wallMs) this.spendOnMachines(move.from, move.to, cost);
+    }
   }
 
   readonly isBusy = (node: NodeId): boolean => {
@@ -85,10 +100,21 @@ export class MoveBudget {
   };
 
   spend(from: NodeId, to: NodeId, isLight: boolean): void {
-    const cost = isLight ? this.lightCost : 1;
+    this.spendOnNodes(from, to, this.costOf(isLight));
+    this.spendOnMachines(from, to, this.costOf(isLight));
+  }
+
+  private costOf(isLight: boolean): number {
+    return isLight ? this.lightCost : 1;
+  }
+
+  private spendOnNodes(from: NodeId, to: NodeId, cost: number): void {
     this.left -= cost;
+    for (const node of [from, to]) this.used.set(node, (this.used.get(node) ?? 0) + cost);
+  }
+
+  private spendOnMachines(from: NodeId, to: NodeId, cost: number): void {
     for (const node of [from, to]) {
-      this.used.set(node, (this.used.get(node) ?? 0) + cost);
       const machine = this.state.sessions.get(node)?.power?.machine ?? "";
       const left = this.leftOnMachine.get(machine);
       if (left !== undefined) this.leftOnMachine.set(machine, left - cost);

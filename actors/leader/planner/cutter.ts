@@ -92,6 +92,10 @@ export class Cutter {
     return undefined;
   }
 
+  get isCutting(): boolean {
+    return this.cuts.values().some(({ order }) => order.pieces > 1);
+  }
+
   shareOf(child: FragmentId): number | undefined {
     return this.shares.get(child);
   }

@@ -12,8 +12,10 @@ import { wantedReplicas } from "../../../src/control/placement/repair.js";
 import type { Action } from "../../../src/control/plan/action.js";
 import { present } from "../../../src/control/plan/periods.js";
 import { medianIndex } from "../../../src/prediction/forecast/quantiles.js";
+import { isShedding } from "../../../src/prediction/load/capacity-report.js";
 import { DiskRoom } from "../disk-room.js";
 import type { Draft } from "../draft.js";
+import { sharesFewCores } from "../moves/budget.js";
 import { startOf } from "../moves/commands.js";
 import { mergeFragments, splitAt } from "../reshape.js";
 import type { LeaderState, Round } from "../state.js";
@@ -64,6 +66,7 @@ function beginAction(state: LeaderState, draft: Draft, round: Round, action: Act
   if (fragment === undefined || view.moving.has(fragment.id) || isReshaping(view, fragment.id)) return;
   if (fragment.activatedEpoch !== fragment.epoch || state.planner.cutter.cuttingSince(fragment.id) !== undefined)
     return;
+  if (action.kind === "split" && waitsForCut(state, action, fragment)) return;
   const times = action.kind === "split" || action.kind === "merge" ? state.planner.cut : state.planner.begun;
   times.set(fragment.id, context.wallMs);
   switch (action.kind) {
@@ -120,6 +123,17 @@ function beginAction(state: LeaderState, draft: Draft, round: Round, action: Act
       for (const event of startOf(state, draft, fragment, move, context)) draft.emit(event);
     }
   }
+}
+
+/**
+ * A cut occupies every replica of its fragment, so a small shared machine runs one at a time. That does not apply to
+ * declared load, or while requests are shed.
+ */
+function waitsForCut({ planner, sessions }: LeaderState, action: Action, { primary }: FragmentView): boolean {
+  const power = sessions.get(primary)?.power;
+  const isPressing =
+    action.isUrgent === true && (action.cause === "forecast" || (power !== undefined && isShedding(power)));
+  return !isPressing && planner.cutter.isCutting && sharesFewCores(sessions, primary);
 }
 
 /**
