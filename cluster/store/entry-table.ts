@@ -37,6 +37,14 @@ interface Chunk {
   readonly isSealed: boolean;
 }
 
+/** The entries of a table in two buffers, which can be transferred to another thread. */
+export interface PackedEntries {
+  /** Each key, followed by its value. */
+  readonly memory: ArrayBuffer;
+  /** Of each key and its value, in turn. */
+  readonly lengths: Int32Array<ArrayBuffer>;
+}
+
 export class EntryTable {
   /** Entries are numbered from 0 in order of first insertion. */
   size = 0;
@@ -51,6 +59,31 @@ export class EntryTable {
   /** The chunk that takes new entries, and how much of it is used. */
   private current = -1;
   private used = 0;
+
+  /** Refers to the memory instead of copying it. */
+  static of({ memory, lengths }: PackedEntries): EntryTable {
+    const table = new EntryTable();
+    for (let [at, offset] = [0, 0]; at < lengths.length; at += 2) {
+      const [keyLength, valueLength] = [lengths[at] as number, lengths[at + 1] as number];
+      table.refer(memory, offset, new Uint8Array(memory, offset, keyLength), valueLength);
+      offset += keyLength + Math.max(0, valueLength);
+    }
+    return table;
+  }
+
+  pack(): PackedEntries {
+    const lengths = new Int32Array(2 * this.size);
+    let bytes = 0;
+    for (let entry = 0; entry < this.size; entry++) {
+      lengths[2 * entry] = this.number(entry, keyLengthAt);
+      lengths[2 * entry + 1] = this.number(entry, valueLengthAt);
+      bytes += this.lengthOf(entry);
+    }
+    const all = Buffer.allocUnsafeSlow(bytes);
+    for (let [entry, offset] = [0, 0]; entry < this.size; offset += this.lengthOf(entry++))
+      all.set(this.view(entry, 0, this.lengthOf(entry)), offset);
+    return { memory: all.buffer, lengths };
+  }
 
   /** The entry with this key, or -1. */
   find(key: Bytes, hash: number): number {
@@ -71,15 +104,7 @@ export class EntryTable {
 
   /** Like `set`, without copying. */
   adopt({ memory, offset, key, value }: SealedWrite): void {
-    if (this.chunks.at(-1)?.memory !== memory)
-      this.chunks.push({ memory, all: new Uint8Array(memory), isSealed: true });
-    const line = this.entryFor(key) * width;
-    const { numbers } = this;
-    numbers[line + chunkAt] = this.chunks.length - 1;
-    numbers[line + offsetAt] = offset;
-    numbers[line + valueLengthAt] = value.length;
-    numbers[line + roomAt] = noRoom;
-    this.bytes += key.length + value.length;
+    this.refer(memory, offset, key, value.length);
   }
 
   /**
@@ -111,6 +136,24 @@ export class EntryTable {
   value(entry: number): Bytes | undefined {
     const length = this.number(entry, valueLengthAt);
     return length === deleted ? undefined : this.view(entry, this.number(entry, keyLengthAt), length);
+  }
+
+  private refer(memory: ArrayBufferLike, offset: number, key: Bytes, valueLength: number): void {
+    if (this.chunks.at(-1)?.memory !== memory)
+      this.chunks.push({ memory, all: new Uint8Array(memory), isSealed: true });
+    const entry = this.entryFor(key);
+    const line = entry * width;
+    const { numbers } = this;
+    numbers[line + chunkAt] = this.chunks.length - 1;
+    numbers[line + offsetAt] = offset;
+    numbers[line + valueLengthAt] = valueLength;
+    numbers[line + roomAt] = noRoom;
+    this.bytes += this.lengthOf(entry);
+  }
+
+  /** Of the key and the value together. */
+  private lengthOf(entry: number): number {
+    return this.number(entry, keyLengthAt) + Math.max(0, this.number(entry, valueLengthAt));
   }
 
   /** Returns the key's entry, with space for a value of this length. */

@@ -40,15 +40,16 @@ interface Stretch {
 }
 
 export class Layer {
-  readonly clears: KeyRange[] = [];
   /**
    * Cache of sorted keys, with the number of entries at the time of sorting. It is built on demand, separately for each
    * first key byte; `undefined` serves ranges that span several first bytes.
    */
   private readonly orders = new Map<number | undefined, { sorted: readonly string[]; entries: number }>();
 
-  /** `writes`: an empty table. */
-  constructor(readonly writes = new EntryTable()) {}
+  constructor(
+    readonly writes = new EntryTable(),
+    readonly clears: KeyRange[] = [],
+  ) {}
 
   /** Returns an empty layer that reuses the memory of this one, which must not be used again. */
   recycle(): Layer {

@@ -87,18 +87,24 @@ export class Digests {
     for (const range of clears) buckets.clear(boundsOf(range));
     if (attached !== undefined) buckets.adopt(boundsOf(attached.rows), importBuckets(attached));
     const deleted = [...cleared, ...clears].filter((range) => range.to > byteText(allRows.from));
-    const loadOld = (key: Bytes): Promise<Bytes | undefined> | Bytes | undefined => {
+    const isDeleted = (key: Bytes): boolean => {
       const text = deleted.length === 0 ? "" : byteText(key);
-      return deleted.some(({ from, to }) => from <= text && text < to) ? undefined : keys.holderOf(key).load(key);
+      return deleted.some(({ from, to }) => from <= text && text < to);
     };
+    const reads = new ReadTimes();
+    const readOld = (key: Bytes) => (isDeleted(key) ? undefined : reads.time(() => keys.holderOf(key).get(key)));
     const loading: Promise<void>[] = [];
     for (let entry = 0; entry < writes.size; entry++) {
       if (writes.firstByte(entry) !== rowKeyspace) continue;
       const [key, value] = [writes.key(entry), writes.value(entry)];
+      if (!reads.waitForDisk || isDeleted(key)) {
+        buckets.write(key, value, readOld);
+        continue;
+      }
       const count = (old: Bytes | undefined): void => buckets.write(key, value, () => old);
-      const old = loadOld(key);
+      const old = keys.holderOf(key).load(key);
       if (!(old instanceof Promise)) count(old);
-      else if (loading.push(old.then(count)) === tuning.oldValueLoads) await settled(loading.splice(0));
+      else if (loading.push(old.then(count)) === tuning.oldValues.loads) await settled(loading.splice(0));
     }
     await settled(loading);
     return buckets.takeWrites();
@@ -118,6 +124,28 @@ export class Digests {
     scan?.end();
     this.buckets.applyRequests();
     return { writes: this.buckets.takeWrites(), bytesRead };
+  }
+}
+
+/**
+ * A read on libuv's pool costs several times as much as one from the kernel's cache. The old values of a batch are
+ * therefore read directly, until so many have waited for the disk that concurrent reads pay.
+ */
+class ReadTimes {
+  private all = 0;
+  private slow = 0;
+
+  get waitForDisk(): boolean {
+    const { loads, slowShare } = tuning.oldValues;
+    return this.slow > loads + slowShare * this.all;
+  }
+
+  time<T>(read: () => T): T {
+    const startMs = performance.now();
+    const value = read();
+    this.all++;
+    if (performance.now() - startMs > tuning.oldValues.slowMs) this.slow++;
+    return value;
   }
 }
 

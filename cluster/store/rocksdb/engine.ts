@@ -15,7 +15,6 @@ import { diskSpaceOf } from "../disk-space.js";
 import type { Engine, EngineHost, StoreContext } from "../engine.js";
 import { rootIn, transfersIn } from "../folder.js";
 import { isOutOfSpace } from "../free-space.js";
-import { packRedo } from "../identity.js";
 import type { StoreFiles, StoreStats } from "../node-store.js";
 import { keyRangeOf, Layer } from "../overlay.js";
 import { rangeIn, type StoredKeys } from "../reads.js";
@@ -94,8 +93,15 @@ export class RocksDbEngine implements Engine {
   async flush(layer: Layer, files: ReceivedFiles | undefined): Promise<void> {
     const attachment = files && { folder: join(this.files.transfersDir, files.name), rows: keyRangeOf(files.rows) };
     const flushed = this.call(() => {
-      const packed = packRedo(layer);
-      return this.writer.call("flush", { number: this.flushes + 1, packed, attachment, requests: this.takeRequests() });
+      const writes = layer.writes.pack();
+      const flush = {
+        number: this.flushes + 1,
+        clears: layer.clears,
+        writes,
+        attachment,
+        requests: this.takeRequests(),
+      };
+      return this.writer.call("flush", flush, [writes.memory, writes.lengths.buffer]);
     });
     await this.context.io.transaction(layer.writes.size, flushed);
     this.flushes++;

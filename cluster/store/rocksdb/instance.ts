@@ -236,19 +236,14 @@ export class Instance {
     }
   }
 
-  /** A null value deletes its key. Blocks during a write stall. */
+  /** A null value deletes its key. The writes are not atomic, and block during a write stall. */
   write(keys: readonly Bytes[], values: readonly (Bytes | null)[]): void {
     this.resume();
-    this.db.transactionSync(
-      (batch) => {
-        for (const [at, key] of keys.entries()) {
-          const value = values[at];
-          if (value) batch.putSync(key, value);
-          else batch.removeSync(key);
-        }
-      },
-      { disableSnapshot: true },
-    );
+    for (const [at, key] of keys.entries()) {
+      const value = values[at];
+      if (value) this.db.putSync(key, value);
+      else this.db.removeSync(key);
+    }
   }
 
   /** Writes the buffered changes to a synced file, and frees their memory. */

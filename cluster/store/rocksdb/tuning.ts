@@ -14,8 +14,11 @@ export const tuning = {
   readaheadBytes: 512 * KiB,
   /** Spans that continue each other for `afterBytes` read twice that far ahead, up to `maxBytes`. */
   longScans: { afterBytes: 128 * KiB, maxBytes: 2 * MiB, maxScans: 256 },
-  /** Old values that the digests load at the same time. They share libuv's four threads with the loads of requests. */
-  oldValueLoads: 8,
+  /**
+   * Once `slowShare` of the digests' reads of old values have taken `slowMs`, `loads` of them run at the same time. They
+   * share libuv's four threads with the loads of requests.
+   */
+  oldValues: { slowMs: 0.1, slowShare: 1 / 16, loads: 8 },
   /** Fewer deletions do not make the store compact an instance. Scans pass their tombstones, and their values take space. */
   litter: { keys: 50_000, bytes: 4 * MiB },
   compactionPollMs: 200,

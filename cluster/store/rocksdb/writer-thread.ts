@@ -2,17 +2,17 @@
 
 import { mkdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
-import type { Bytes } from "../../../src/base/kernel/bytes.js";
 import type { StoreClear } from "../../../src/base/kernel/effect.js";
 import { InvariantViolation } from "../../../src/base/kernel/invariant.js";
 import { syncFolder } from "../../platform/durable-file.js";
 import { loadHash } from "../../platform/hash.js";
+import { behindRequests, lowerThreadPriority } from "../../platform/thread-priority.js";
 import { checkMark } from "../damage.js";
+import { EntryTable, type PackedEntries } from "../entry-table.js";
 import { rootIn, transfersIn } from "../folder.js";
 import { freeSpaceOf, isOutOfSpace } from "../free-space.js";
-import { unpackRedo } from "../identity.js";
 import type { StoreStats } from "../node-store.js";
-import type { KeyRange } from "../overlay.js";
+import { type KeyRange, Layer } from "../overlay.js";
 import { type Attachment, exportBuckets } from "./digests.js";
 import { tablesOf } from "./extents.js";
 import { configure, Damage, isDamage } from "./instance.js";
@@ -49,6 +49,9 @@ export interface Requests {
   readonly digests: readonly (readonly ["align" | "rebuild", StoreClear])[];
 }
 
+// No request waits for a flush, so its bursts of work should not delay one.
+lowerThreadPriority(behindRequests);
+
 let dir: string;
 let instances: Instances;
 let writer: Writer;
@@ -69,17 +72,18 @@ export function open(options: { readonly dir: string; readonly sizing: Sizing })
 
 interface Flush {
   readonly number: number;
-  readonly packed: Bytes;
+  readonly clears: readonly KeyRange[];
+  readonly writes: PackedEntries;
   readonly attachment: Attachment | undefined;
   readonly requests: Requests;
 }
 
-export function flush({ number, packed, attachment, requests }: Flush): Promise<Reply<void>> {
+export function flush({ number, clears, writes, attachment, requests }: Flush): Promise<Reply<void>> {
   return attempt(() => {
     take(requests);
     // A job on another thread leaves this mark.
     if (!checkMark(dir).ok) throw new Damage("a background job has read a damaged file");
-    return writer.flush(number, unpackRedo(packed), attachment);
+    return writer.flush(number, new Layer(EntryTable.of(writes), [...clears]), attachment);
   });
 }
 
