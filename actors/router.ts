@@ -19,6 +19,7 @@ import { createEdgeViews } from "./router/edge-views.js";
 import { createLeaders, type Leaders, leadersTimer } from "./router/leaders.js";
 import { LedgerGuard, ledgerGuardTimer } from "./router/ledger-guard.js";
 import { createLocations, type ViewSource } from "./router/locations.js";
+import { scanWatchdogTimer } from "./router/lost-messages.js";
 import type { RouterMessage } from "./router/message.js";
 import { batchTimer, flushTimer, NodeQueues } from "./router/node-queues.js";
 import { createNodeSurvey, type NodeSurvey } from "./router/node-survey.js";
@@ -30,7 +31,6 @@ import { RangeDeletes, rangeDeletesTimer } from "./router/queries/delete-range.j
 import { ForwardedSteps } from "./router/queries/forwarded-steps.js";
 import { createRequestHandler, graceTimer, type RequestHandler } from "./router/request-handler.js";
 import { createRequestTracker, type RequestTracker, routerStopping, sweepTimer } from "./router/request-tracker.js";
-import { scanWatchdogTimer } from "./router/scan-watchdog.js";
 import type { Services } from "./router/services.js";
 import { type StartSubrequest, Subrequests } from "./router/subrequests.js";
 import { createTableChanges, type TableChanges } from "./router/table-changes.js";

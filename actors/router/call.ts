@@ -87,6 +87,8 @@ export class Call implements Flow {
   /** The node to which the latest attempt was routed. */
   node: NodeId = "";
   epochTried = 0;
+  /** That attempt needs a primary that has not opened yet, which can take as long as an election in JetStream. */
+  isOpening = false;
   /** The view refresh after which an operation that needs a higher cluster version is rejected. */
   awaitedRefresh: number | undefined;
   dueMs = 0;

@@ -26,13 +26,13 @@ import type { RouterConfig } from "./config.js";
 import { tableGone } from "./errors.js";
 import { faultIn } from "./faults.js";
 import type { Located, Locations, ViewSource } from "./locations.js";
+import { LostMessages } from "./lost-messages.js";
 import type { NodeQueues, SentBatch } from "./node-queues.js";
 import type { NodeWindows } from "./overload/node-windows.js";
 import { isRateLimit, rejectionFor } from "./overload/rejections.js";
 import type { ShedReports } from "./overload/shed-reports.js";
 import { windowTuning } from "./overload/tuning.js";
 import { type RetryDecision, retryAfterMsOf, retryDecisionOf } from "./retry-decision.js";
-import { ScanWatchdog } from "./scan-watchdog.js";
 
 export interface DispatcherPorts {
   readonly queues: NodeQueues;
@@ -57,14 +57,14 @@ export class Dispatcher {
   /** Calls that wait for their next attempt, and the time for which the timer is set. */
   private readonly paused = new Set<Call>();
   private retryAtMs = Number.POSITIVE_INFINITY;
-  private readonly scans: ScanWatchdog;
+  private readonly messages: LostMessages;
   private readonly silent: SilentNodes;
 
   constructor(
     config: RouterConfig,
     private readonly ports: DispatcherPorts,
   ) {
-    this.scans = new ScanWatchdog(config, ports.queues, ports.source);
+    this.messages = new LostMessages(config, ports.queues, ports.source);
     this.silent = new SilentNodes(ports.locations);
   }
 
@@ -86,7 +86,7 @@ export class Dispatcher {
 
   /** What has kept the call from succeeding so far, if that is known. */
   obstacleOf(call: Call): Fault | undefined {
-    const window = call.queuedSinceMs === undefined ? undefined : this.ports.windows.of(call.node, call.operation);
+    const window = call.queuedSinceMs === undefined ? undefined : this.ports.windows.of(call);
     const obstacle = window?.obstacleOf(call);
     return obstacle === undefined ? call.lastFault : rejectionFor("node", obstacle).fault;
   }
@@ -101,7 +101,7 @@ export class Dispatcher {
   }
 
   checkScans({ nowMs }: Context): Effects {
-    return this.scans.check(nowMs);
+    return this.messages.check(nowMs);
   }
 
   /** Advances the calls that wait for a send window. Call after every step. */
@@ -125,7 +125,7 @@ export class Dispatcher {
     return effects;
   }
 
-  /** Reroutes unsent calls, and immediately retries those whose fragment has changed and scans on failed nodes. */
+  /** Reroutes unsent calls, and immediately retries those whose fragment has changed or whose node has failed. */
   viewChanged(context: Context): Effects {
     const effects: Effect[] = [];
     const moved = this.ports.queues.takeUnsent();
@@ -135,8 +135,8 @@ export class Dispatcher {
       moved.push(call);
     }
     for (const call of moved) effects.push(...this.place(call, context));
-    for (const ticket of this.scans.lost())
-      effects.push(...(this.answered(ticket, { kind: "nobody" }, context) ?? none));
+    for (const [ticket, outcome] of this.messages.lost())
+      effects.push(...(this.answered(ticket, outcome, context) ?? none));
     return effects;
   }
 
@@ -163,13 +163,14 @@ export class Dispatcher {
         ? this.silent.readerOf(operation.table, fragment, context)
         : fragment.primary;
     call.node = node;
+    call.isOpening = fragment.activatedEpoch !== fragment.epoch && (!operation.anyReplica || call.toPrimary);
     if (operation.table.def.tenantKey !== undefined)
       call.tenant ??= tenantOfOp(operation.table.def, operation.opFor(fragment));
     if (call.tenant) call.member = call.tenant;
     call.epochTried = fragment.epoch;
     call.sent = false;
     const effects = this.ports.queues.add(call, context);
-    return operation.lane === "slow" && operation.access === "read" ? [...effects, ...this.scans.arm()] : effects;
+    return operation.lane === "slow" && operation.access === "read" ? [...effects, ...this.messages.arm()] : effects;
   }
 
   private unsupported(operation: Operation, fragment: FragmentView): Fault | undefined {
@@ -197,7 +198,7 @@ export class Dispatcher {
     if (!isRateLimit(why)) call.retryByMs = nowMs + retryWindowMs(retryAfterMsOf(why));
     // The jitter keeps one sender from always being the first to return.
     const pauseMs = Math.max(windowTuning.pollMs, retryAfterMsOf(why)) * (1 + random.next() / 4);
-    const window = this.ports.windows.of(call.node, call.operation);
+    const window = this.ports.windows.of(call);
     if (window?.delaysCalls === true) {
       window.pushBack(call, { fault: why, untilMs: nowMs + pauseMs, isForGroup });
       call.lastFault = why;

@@ -3,7 +3,8 @@
 // - Operations added in one event-loop iteration for the same node and class (`Lane`) share a message, which may wait
 //   for more (`batching.ts`).
 // - A message has one reply, so a light flow does not share messages with the backlog that it overtakes. Nor do
-//   weak reads share them with strong ones, which wait while a primary changes.
+//   weak reads share them with strong ones, which wait while a primary changes, or operations for a primary that is
+//   serving with those for one that has yet to open.
 // - After a reply, the next message is sent at the end of the iteration, so that the callers just answered can join it.
 
 import { encodeExec } from "../../src/api/protocol/exec-codec.js";
@@ -21,7 +22,7 @@ import type { FragmentOps, Op } from "../../src/data/query/exec.js";
 import type { TenantKey } from "../../src/data/table/table.js";
 import { backupGroup } from "../../src/prediction/load/group.js";
 import { adaptTimeout, batchDelayMs, limitsOf, type Traffic } from "./batching.js";
-import type { Call, Lane, Operation } from "./call.js";
+import type { Call, Lane } from "./call.js";
 import type { RouterConfig } from "./config.js";
 import type { Locations } from "./locations.js";
 import type { NodeWindow, NodeWindows } from "./overload/node-windows.js";
@@ -31,6 +32,7 @@ import { windowTuning } from "./overload/tuning.js";
 interface Queue extends Traffic {
   readonly window: NodeWindow | undefined;
   readonly isOvertaking: boolean;
+  readonly isOpening: boolean;
   readonly anyReplica: boolean;
   readonly node: NodeId;
   readonly lane: Lane;
@@ -95,7 +97,7 @@ export class NodeQueues {
 
   /** Enqueues a call for its node. */
   add(call: Call, { nowMs }: Context): Effects {
-    const queue = this.queueFor(call.node, call.operation);
+    const queue = this.queueFor(call);
     const { window } = queue;
     call.queuedMs = 0;
     if (window?.offer(call, nowMs) === false) {
@@ -104,7 +106,7 @@ export class NodeQueues {
       return none;
     }
     call.queuedSinceMs = undefined;
-    (window?.isOvertaking(call, nowMs) ? this.queueFor(call.node, call.operation, true) : queue).open.push(call);
+    (window?.isOvertaking(call, nowMs) ? this.queueFor(call, true) : queue).open.push(call);
     return this.armFlush();
   }
 
@@ -121,7 +123,7 @@ export class NodeQueues {
           window.release(call);
           effects.push(...drop(call, window.obstacleOf(call)));
         } else {
-          this.queueFor(call.node, call.operation, window.isOvertaking(call, nowMs)).open.push(call);
+          this.queueFor(call, window.isOvertaking(call, nowMs)).open.push(call);
           effects.push(...this.armFlush());
         }
       }
@@ -196,9 +198,8 @@ export class NodeQueues {
     return isWrite;
   }
 
-  /** The unanswered messages that hold scans or aggregates. */
-  sentScans(): readonly (readonly [Ticket, SentBatch])[] {
-    return [...this.batches.entries()].filter(([, { queue }]) => queue.lane === "slow" && queue.access === "read");
+  unanswered(): readonly (readonly [Ticket, SentBatch])[] {
+    return [...this.batches.entries()];
   }
 
   /** Removes and returns all unsent calls. */
@@ -220,12 +221,14 @@ export class NodeQueues {
     return [...taken, ...waiting].filter((call) => !call.ended);
   }
 
-  private queueFor(node: NodeId, operation: Operation, isOvertaking = false): Queue {
+  private queueFor(call: Call, isOvertaking = false): Queue {
+    const { node, operation, isOpening } = call;
     const { lane, table, onlyChecks, anyReplica } = operation;
     const access = onlyChecks === true && this.readOnly.has(table.def.name) ? "check" : operation.access;
     const last = this.lastQueues.get(node);
     if (
       last?.isOvertaking === isOvertaking &&
+      last.isOpening === isOpening &&
       last.access === access &&
       last.anyReplica === anyReplica &&
       last.lane === lane &&
@@ -234,11 +237,12 @@ export class NodeQueues {
       return last;
     const { name, valuesOf = name } = table.def;
     const subject = this.config.reach === "core" ? subjects.exec(node) : subjects.direct(valuesOf, access, node);
-    const key = `${lane} ${access} ${isOvertaking} ${anyReplica} ${subject}`;
+    const key = `${lane} ${access} ${isOvertaking} ${isOpening} ${anyReplica} ${subject}`;
     let queue = this.queues.get(key);
     if (queue === undefined) {
       queue = {
         isOvertaking,
+        isOpening,
         anyReplica,
         node,
         lane,
@@ -246,7 +250,7 @@ export class NodeQueues {
         subject,
         table: valuesOf,
         open: [],
-        window: this.ports.windows.of(node, operation),
+        window: this.ports.windows.of(call),
         messagesInFlight: 0,
         opsInFlight: 0,
         responseMs: 0,

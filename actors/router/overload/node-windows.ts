@@ -2,6 +2,7 @@
 // - Reads, writes and scans have separate windows, so that stalled writes or long scans do not block reads.
 // - Commits, aborts and watches have no window. Prepares are counted but never delayed, because their transaction may
 //   already hold locks on other nodes.
+// - Operations for primaries that have not opened yet have windows of their own, which cause no shedding.
 
 import { limits } from "../../../src/base/config/limits.js";
 import { ConcurrencyLimit, type LimitRange } from "../../../src/base/flow/concurrency-limit.js";
@@ -12,6 +13,7 @@ import type { Call, Operation } from "../call.js";
 import { admissionTuning, windowKinds, windowTuning } from "./tuning.js";
 
 type WindowKind = keyof typeof windowKinds;
+type WindowsByNode = Map<NodeId, Map<WindowKind, NodeWindow>>;
 
 /** It has twice as many slots as its limit: one flow gets the limit, and the rest is for others. */
 export class NodeWindow extends SendWindow<Call> {
@@ -71,14 +73,16 @@ export class NodeWindow extends SendWindow<Call> {
 }
 
 export class NodeWindows {
-  private readonly nodes = new Map<NodeId, Map<WindowKind, NodeWindow>>();
+  private readonly nodes: WindowsByNode = new Map();
+  private readonly opening: WindowsByNode = new Map();
 
-  of(node: NodeId, operation: Operation): NodeWindow | undefined {
+  of({ node, operation, isOpening }: Call): NodeWindow | undefined {
     const kind = windowKindOf(operation);
     if (kind === undefined) return undefined;
-    const windows = this.nodes.get(node) ?? new Map<WindowKind, NodeWindow>();
+    const byNode = isOpening ? this.opening : this.nodes;
+    const windows = byNode.get(node) ?? new Map<WindowKind, NodeWindow>();
     const window = windows.get(kind) ?? new NodeWindow(kind);
-    this.nodes.set(node, windows.set(kind, window));
+    byNode.set(node, windows.set(kind, window));
     return window;
   }
 
@@ -95,11 +99,13 @@ export class NodeWindows {
 
   /** Removes all waiting calls, and forgets idle nodes that have left the cluster. */
   takeWaiting(isMember: (node: NodeId) => boolean): Call[] {
-    return [...this.nodes].flatMap(([node, byKind]) => {
-      const windows = [...byKind.values()];
-      if (!isMember(node) && windows.every(({ inFlight }) => inFlight === 0)) this.nodes.delete(node);
-      return windows.flatMap(({ waiting }) => waiting.extract());
-    });
+    return [this.nodes, this.opening].flatMap((byNode) =>
+      [...byNode].flatMap(([node, byKind]) => {
+        const windows = [...byKind.values()];
+        if (!isMember(node) && windows.every(({ inFlight }) => inFlight === 0)) byNode.delete(node);
+        return windows.flatMap(({ waiting }) => waiting.extract());
+      }),
+    );
   }
 }
 

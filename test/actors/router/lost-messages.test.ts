@@ -1,0 +1,91 @@
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { createClient } from "../../../cluster/client/client.js";
+import { subjects } from "../../../src/base/names/subjects.js";
+import { Sessions } from "../../sim/combined/sessions.js";
+import { VirtualTime } from "../../sim/combined/virtual-time.js";
+import { execOf, hash, ScriptedWorld } from "./scripted-world.js";
+import { SimulatedCluster } from "./simulated-cluster.js";
+
+describe("a scan on a node that fails", () => {
+  for (const via of ["library", "router"])
+    it(`is sent again after the failover, through the ${via}`, async () => {
+      const cluster = new SimulatedCluster();
+      const { world } = cluster;
+      cluster.create("t");
+      cluster.ok("t", "put", { key: "a", doc: {} });
+      const [fragment] = cluster.ok("_cluster", "fragments", { table: "t" }).fragments as { primary: string }[];
+      const primary = world.seatsOf("node").find(({ name }) => name === fragment?.primary) ?? assert.fail();
+      const time = new VirtualTime(world.clock, world.random.fork("test"));
+      const sessions = new Sessions(world, time, hash);
+      const scan = async (): Promise<void> => {
+        const db = via === "library" ? sessions.library().client : createClient(sessions.plain(), async () => {});
+        cluster.scansToLose = 1;
+        const page = db.table("t").page({ deadlineMs: 60_000 });
+        await sleep(100);
+        assert.equal(cluster.lost, 1);
+        world.crash(primary, "by the test");
+        assert.equal((await page).rows.length, 1);
+      };
+      await time.run(scan, 5000, () => false).finally(() => world.close());
+    });
+});
+
+describe("requests while a node fails", () => {
+  /** The fragments of the keys a, k and t begin on n1, n2 and n3. */
+  function cluster() {
+    const world = new ScriptedWorld().begin();
+    const [first = 0, second = 0] = world.table({ name: "t", partitioning: "range", splitAt: ["j", "s"] });
+    const handOver = {
+      kind: "primariesChanged",
+      changes: [{ fragment: first, epoch: 2, primary: "n2" }],
+      cause: "",
+    } as const;
+    const down = { kind: "nodeDown", node: "n1", incarnation: "n1-1", atMs: 0 } as const;
+    const send = (op: string, key: string) =>
+      world.request(`foreshard.query.t.${op}`, { key, ...(op === "put" && { doc: {} }) });
+    /** The fragments of each unanswered message to the node. */
+    const sentTo = (node: string): number[][] => {
+      world.pass(30);
+      const asks = world.asks.filter(({ subject }) => subject === subjects.exec(node));
+      return asks.map((ask) => execOf(ask).parts.map(({ fragment }) => fragment));
+    };
+    return { world, first, second, handOver, down, send, sentTo };
+  }
+
+  for (const op of ["get", "put"]) {
+    it(`${op}: is sent to the successor as soon as that is known`, () => {
+      const { world, first, handOver, down, send, sentTo } = cluster();
+      send(op, "a");
+      assert.deepEqual(sentTo("n1"), [[first]]);
+      world.append(down);
+      assert.deepEqual([sentTo("n1"), sentTo("n2")], [[[first]], []]);
+      world.append(handOver);
+      assert.deepEqual(sentTo("n2"), [[first]]);
+      const [lost, again] = world.asks.map((ask) => execOf(ask).parts[0]?.ops);
+      assert.deepEqual(again, lost, "a write keeps its request id");
+    });
+
+    it(`${op}: waits for the reply of a live node that has handed over`, () => {
+      const { world, first, handOver, send, sentTo } = cluster();
+      send(op, "a");
+      assert.deepEqual(sentTo("n1"), [[first]]);
+      world.append(handOver);
+      assert.deepEqual(sentTo("n2"), []);
+    });
+
+    it(`${op}: for a serving primary, shares neither a message nor a window with those for one that is opening`, () => {
+      const { world, first, second, handOver, down, send, sentTo } = cluster();
+      world.append(down, handOver);
+      for (let count = 0; count < 1200; count++) send(op, "a");
+      send(op, "k");
+      const sent = sentTo("n2");
+      assert.deepEqual(
+        sent.filter((fragments) => fragments.includes(second)),
+        [[second]],
+      );
+      const ops = world.asks.flatMap((ask) => execOf(ask).parts).filter(({ fragment }) => fragment === first);
+      assert.ok(ops.flatMap((part) => part.ops).length < 1200, "the window of the opening primary is full");
+    });
+  }
+});
