@@ -9,7 +9,7 @@ import { toHex } from "../../src/base/kernel/bytes.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import type { Effects } from "../../src/base/kernel/effect.js";
 import { fail, fault, ok, type Result } from "../../src/base/kernel/fault.js";
-import { isName, partitionOfFragment } from "../../src/base/names/subjects.js";
+import { isName, partitionOfFragment, streams } from "../../src/base/names/subjects.js";
 import type { Incident, Loss } from "../../src/control/ledger/event.js";
 import { profileSchema } from "../../src/control/ledger/event.js";
 import { relationOf } from "../../src/control/ledger/history.js";
@@ -17,6 +17,7 @@ import { incidentsKept, isOpen } from "../../src/control/ledger/incidents.js";
 import { versionOf } from "../../src/control/ledger/node-versions.js";
 import { revocationKey, revokedAtMs } from "../../src/control/ledger/revocations.js";
 import type { ClusterView, FragmentView, NodeView } from "../../src/control/ledger/view.js";
+import { mainWriters } from "../../src/control/placement/log-streams.js";
 import { ownedKeys } from "../../src/control/quota/quota.js";
 import { pathText } from "../../src/data/query/path.js";
 import { keyOfPosition } from "../../src/data/table/key.js";
@@ -327,6 +328,9 @@ function emptyLine(node: NodeView): NodeLine {
 function nodesOf(views: readonly ClusterView[]): object {
   return {
     nodes: nodeLines(views),
+    logWriters: views.flatMap(({ fragments }) =>
+      mainWriters(fragments.values()).map(({ group, primary }) => ({ stream: streams.log(group), node: primary })),
+    ),
     partitions: views.map(({ partition, term, leader, seq, clusterVersion }) => ({
       partition,
       term,

@@ -3,6 +3,7 @@
 //   control partition acts.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { machineOf } from "../../src/base/names/machines.js";
 import { AbsenceWatch } from "../../src/control/nats/absence.js";
 import type { KnownServer } from "../../src/control/nats/balancer.js";
 import {
@@ -12,6 +13,7 @@ import {
   type NatsLoad,
   type Step,
 } from "../../src/control/nats/balancer.js";
+import type { Homes } from "../../src/control/nats/plan.js";
 import type { Log } from "../platform/log.js";
 import { askCluster, nodesAnswer } from "../runtime/ask-cluster.js";
 import type { Connection } from "../runtime/connection.js";
@@ -52,6 +54,7 @@ export class NatsBalancing {
   private readonly closing = new AbortController();
   /** Incidents that no leader has recorded yet. */
   private unreported: readonly string[] = [];
+  private homes: Homes | undefined;
 
   constructor(private readonly ports: BalancingPorts) {
     const { connection, addresses, mode, sampleIntervalMs: intervalMs } = ports;
@@ -123,13 +126,21 @@ export class NatsBalancing {
   private async observe(): Promise<Decision | undefined> {
     const list = await listStreams(this.inbox, this.ports.connection.nats.info?.server_name ?? "");
     const known = list && list.cluster !== "" ? await this.known?.find(list.cluster, holdersOf(list)) : undefined;
-    const decision = this.balancer.observe({ streams: [], isComplete: false, ...list, known }, performance.now());
+    if (known !== undefined && this.ports.mode !== "off") await this.findHomes();
+    const seen = { streams: [], isComplete: false, ...list, known, homes: this.homes };
+    const decision = this.balancer.observe(seen, performance.now());
     const { load, incidents } = decision;
     if (load.isBlocked && load.balancing !== this.load?.balancing) this.ports.notice(`NATS: ${load.balancing}`);
     this.load = list === undefined ? { servers: [], balancing: "JetStream does not answer", isBlocked: true } : load;
     for (const note of incidents) this.ports.log("warn", "streamMoveInterrupted", { note });
     this.unreported = [...this.unreported, ...incidents].slice(-maxUnreported);
     return decision;
+  }
+
+  /** A server is on the machine of the same name. Without a reply, the former homes remain. */
+  private async findHomes(): Promise<void> {
+    const writers = nodesAnswer.safeParse(await askCluster(this.inbox, "nodes")).data?.logWriters;
+    if (writers !== undefined) this.homes = new Map(writers.map(({ stream, node }) => [stream, machineOf(node)]));
   }
 
   /** A transfer that fails stays due. The metadata group goes last, because the other transfers need its leader. */

@@ -28,6 +28,8 @@ export const nodesAnswer = z.object({
     }),
   ),
   partitions: z.array(z.object({ partition: z.number(), term: z.number(), leader: z.string(), seq: z.number() })),
+  /** Absent before 0.5. */
+  logWriters: z.array(z.object({ stream: z.string(), node: z.string() })).optional(),
 });
 export type NodesAnswer = z.output<typeof nodesAnswer>;
 

@@ -1,6 +1,7 @@
 // What each machine reports about itself, and the reply to the operation `machineStatus`, which combines the reports.
 
 import * as z from "zod";
+import { machineOf } from "../../../src/base/names/machines.js";
 import { natsStatusSchema } from "../../nats-server/status.js";
 
 const host = z.object({ id: z.string(), role: z.string(), incarnation: z.string() });
@@ -46,11 +47,6 @@ export const machineStatusSchema = z.object({
   leases: waits,
 });
 export type MachineStatus = z.output<typeof machineStatusSchema>;
-
-/** The `--machine` prefix of a host's name, or "". */
-export function machineOf(hostId: string): string {
-  return hostId.replace(/-?[a-z]\d+$/, "");
-}
 
 /** The machines of `hostIds` from which there is no inventory. */
 export function missingMachines(hostIds: readonly string[], machines: readonly Inventory[]): string[] {

@@ -258,7 +258,7 @@ export const operations = {
   nodes: at("router", {
     description: "list nodes, their data and the leaders",
     body: nothing,
-    answer: "{nodes, partitions}",
+    answer: "{nodes, partitions, logWriters}",
   }),
   fragments: at("router", {
     description: "fragments of all tables, or of one",

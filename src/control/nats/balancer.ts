@@ -1,6 +1,6 @@
 // Decides when to balance the NATS servers, from successive observations of the streams. One step runs at a time.
 // - Nothing starts until servers and stream leaders have been unchanged for a while, apart from the balancer's own steps.
-// - A stream's leader is transferred at most once per cooldown.
+// - A stream's leader is transferred at most once per cooldown, except to its home.
 // - Streams move only while all servers are up. A move whose destination is lost is undone.
 // - JetStream chooses the destination. If a move does not improve the spread, moves stop until the servers change.
 
@@ -16,7 +16,16 @@ import {
   serverLoads,
 } from "./load.js";
 import { MoveWatch } from "./move-watch.js";
-import { type LeaderTransfer, nextMove, nextTransfer, type StreamMove, spreadOf } from "./plan.js";
+import {
+  type Homes,
+  type LeaderTransfer,
+  nextMove,
+  nextTransfer,
+  nextTransferHome,
+  type StreamMove,
+  spreadOf,
+  usableHomes,
+} from "./plan.js";
 
 export const balancingModes = ["on", "leaders", "off"] as const;
 export type BalancingMode = (typeof balancingModes)[number];
@@ -43,6 +52,7 @@ export interface Observation {
   readonly isComplete: boolean;
   /** Undefined if servers cannot be added. */
   readonly known: readonly KnownServer[] | undefined;
+  readonly homes?: Homes | undefined;
 }
 
 /** Takes a stream off the lost destination `from`: `cancel` during its move, and `return` after it. */
@@ -108,7 +118,7 @@ export class Balancer {
     this.noteChanges(seen, servers, nowMs);
     const incidents = streams.flatMap((stream) => this.followMove(stream, nowMs));
     this.previous = streams;
-    const { balancing, isBlocked = false, step } = this.decide(streams, seen.known, nowMs);
+    const { balancing, isBlocked = false, step } = this.decide(streams, seen, nowMs);
     const isDue = this.last === undefined || nowMs - this.last.atMs >= this.timing.stepMs;
     return { load: { servers, balancing, isBlocked }, step: isDue ? step : undefined, incidents };
   }
@@ -163,7 +173,7 @@ export class Balancer {
     );
   }
 
-  private decide(streams: readonly LoadedStream[], known: Observation["known"], nowMs: number): Verdict {
+  private decide(streams: readonly LoadedStream[], { known, homes = new Map() }: Observation, nowMs: number): Verdict {
     if (this.mode === "off") return { balancing: "balancing is off" };
     if (this.servers.length <= 1) return { balancing: "one server holds all streams" };
     const [undoing] = streams.flatMap((stream) => this.undoMove(stream, nowMs) ?? []);
@@ -176,7 +186,9 @@ export class Balancer {
       return { balancing: "waiting until servers and stream leaders are stable" };
     const move = this.move(streams, known, nowMs);
     if (move?.step !== undefined) return move;
-    return this.transfer(streams, nowMs) ?? move ?? { balancing: "balanced" };
+    return (
+      this.transfer(streams, usableHomes(streams, this.servers, homes), nowMs) ?? move ?? { balancing: "balanced" }
+    );
   }
 
   /** JetStream completes a move without its destination if the other copies are a majority, and waits otherwise. */
@@ -215,10 +227,15 @@ export class Balancer {
     return this.unlessRefused(step, `moving ${step.stream} from ${step.from}`, nowMs);
   }
 
-  private transfer(streams: readonly LoadedStream[], nowMs: number): Verdict | undefined {
+  private transfer(streams: readonly LoadedStream[], homes: Homes, nowMs: number): Verdict | undefined {
     const isRested = (stream: string): boolean =>
       nowMs - (this.transferredAtMs.get(stream) ?? Number.NEGATIVE_INFINITY) >= this.timing.cooldownMs;
-    const step = nextTransfer(streams, this.servers, isRested);
+    // JetStream may choose another server than the preferred one, and is then not asked again at once.
+    const mayReturn = ({ name }: LoadedStream): boolean =>
+      nowMs - (this.transferredAtMs.get(name) ?? Number.NEGATIVE_INFINITY) >= this.timing.settleMs;
+    const step =
+      nextTransferHome(streams.filter(mayReturn), homes) ??
+      nextTransfer(streams, this.servers, (stream) => isRested(stream) && !homes.has(stream));
     return step && this.unlessRefused(step, `making ${step.to} the leader of ${step.stream}`, nowMs);
   }
 

@@ -1,5 +1,7 @@
 // Chooses the next leader transfer or stream move among the NATS servers.
-// - Every step lowers the sum of the squared server loads, so a constant load is balanced in finitely many steps.
+// - A stream is led by its home, the server on its writer's machine, if that spreads the streams evenly. Its writes
+//   then save a hop, and the loss of another machine causes no election for them.
+// - Every other step lowers the sum of the squared server loads, so a constant load is balanced in finitely many steps.
 // - Only log streams are touched: a pause of the lease or ledger stream could cost a control leader its lease.
 
 import { isLogStream } from "../../base/names/subjects.js";
@@ -25,6 +27,28 @@ const minBusyWork = 5;
 const marginShare = 0.15;
 /** A stream with a smaller share of the mean load is not worth a transfer. */
 const minStreamShare = 0.01;
+
+/** By stream. */
+export type Homes = ReadonlyMap<string, string>;
+
+/** The homes that hold a copy of their stream, or none if some servers would lead too many. */
+export function usableHomes(streams: readonly LoadedStream[], servers: readonly ServerLoad[], homes: Homes): Homes {
+  const usable = streams.flatMap((stream) => {
+    const home = homes.get(stream.name);
+    return home !== undefined && holds(stream, home) ? [[stream.name, home] as const] : [];
+  });
+  const counts = servers.map(({ name }) => usable.filter(([, home]) => home === name).length);
+  return new Map(Math.max(...counts) - Math.min(...counts) <= 1 ? usable : []);
+}
+
+export function nextTransferHome(streams: readonly LoadedStream[], homes: Homes): LeaderTransfer | undefined {
+  for (const { name, leader, copies } of streams) {
+    const home = copies.find(({ server }) => server === homes.get(name));
+    if (home?.isUp && home.isCurrent && home.server !== leader)
+      return { kind: "transfer", stream: name, from: leader, to: home.server };
+  }
+  return undefined;
+}
 
 /** Busy streams are balanced by work. Idle ones are then balanced by number, so that later load is spread. */
 export function nextTransfer(

@@ -35,6 +35,16 @@ export function homeStreams(
   return homes;
 }
 
+/** The streams of which one node writes more than half of the fragments, with that node. */
+export function mainWriters(fragments: Iterable<StreamUser>): StreamUser[] {
+  const byGroup = Map.groupBy(usesOf(fragments), ({ group }) => group);
+  return [...byGroup.values()].flatMap(([first, ...others]) =>
+    first !== undefined && first.count > others.reduce((sum, { count }) => sum + count, 0)
+      ? { group: first.group, primary: first.primary }
+      : [],
+  );
+}
+
 /** The number of fragments per primary and stream, largest first. */
 function usesOf(fragments: Iterable<StreamUser>): (StreamUser & { count: number })[] {
   const uses = new Map<string, StreamUser & { count: number }>();

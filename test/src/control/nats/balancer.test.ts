@@ -24,6 +24,7 @@ class Model {
   readonly incidents: string[] = [];
   readonly down = new Set<string>();
   readonly versions = new Map(["s1", "s2", "s3"].map((name) => [name, "2.15.1"]));
+  readonly homes = new Map<string, string>();
   nowMs = 0;
   noise: Random | undefined;
   /** Chooses among the servers that lack the stream, which are ordered from the emptiest. */
@@ -54,7 +55,7 @@ class Model {
       this.down.has(name) ? [] : { name, version, movesSafely: version >= "2.15" },
     );
     const decision = this.balancer.observe(
-      { streams: this.streams.map((one) => this.placementOf(one)), isComplete: true, known },
+      { streams: this.streams.map((one) => this.placementOf(one)), isComplete: true, known, homes: this.homes },
       this.nowMs,
     );
     this.incidents.push(...decision.incidents);
@@ -110,6 +111,42 @@ describe("NATS balancer", () => {
     const { load, step } = model.poll();
     assert.match(load.balancing, /^removing the old copy/);
     assert.equal(step, undefined);
+  });
+
+  describe("with writers on the servers' machines", () => {
+    function withHomes(rates: readonly number[], homes: readonly string[]): Model {
+      const model = new Model(rates);
+      for (const [group, home] of homes.entries()) model.homes.set(streams.log(group), home);
+      return model;
+    }
+    const leadersOf = (model: Model): string[] => model.streams.slice(1).map(({ leader }) => leader);
+
+    it("lets each stream be led there, whatever its load, and returns it soon after an election", () => {
+      const model = withHomes([900, 10, 10], ["s3", "s1", "s2"]);
+      assert.equal(model.run(2).balancing, "balanced");
+      assert.deepEqual([leadersOf(model), model.steps.length], [["s3", "s1", "s2"], 2]);
+      model.named(streams.log(0)).leader = "s2";
+      model.run(1);
+      assert.deepEqual([leadersOf(model), model.steps.length], [["s3", "s1", "s2"], 3]);
+    });
+
+    it("waits for a home that is down", () => {
+      const model = withHomes(equal(3), ["s1", "s2", "s3"]);
+      model.down.add("s3");
+      model.run(5);
+      assert.deepEqual(leadersOf(model), ["s1", "s2", "s1"]);
+    });
+
+    it("balances by load if the homes are uneven, and the streams whose home is no server", () => {
+      for (const homes of [
+        ["s1", "s1", "s1"],
+        ["s1", "", "elsewhere"],
+      ]) {
+        const model = withHomes(equal(3), homes);
+        model.run(10);
+        assert.deepEqual(leadersOf(model).sort(), ["s1", "s2", "s3"]);
+      }
+    });
   });
 
   it("spreads busy leaders by load and idle ones by number, and leaves the lease stream alone", () => {
