@@ -6,10 +6,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { type Client, connect } from "../../../cluster/client/index.js";
 import { until } from "../../../cluster/nats-server/until.js";
+import { loadHash } from "../../../cluster/platform/hash.js";
 import { openConnection } from "../../../cluster/runtime/connection.js";
 import { leaderElected } from "../../../cluster/runtime/leader-changes.js";
 import { connectNats } from "../../../cluster/runtime/nats-client.js";
+import { machineOf } from "../../../src/base/names/machines.js";
 import { isLogStream, streams } from "../../../src/base/names/subjects.js";
+import { fragmentAt, tableNamed } from "../../../src/control/ledger/lookup.js";
+import { positionOf } from "../../../src/data/table/key.js";
 import { startMachines } from "../hosts/cluster.js";
 import type { Machine } from "../hosts/machine.js";
 import { runInNamespaces, setIsolated, setLink, type Topology } from "../hosts/networks.js";
@@ -22,9 +26,11 @@ import {
   legend,
   SteadyCalls,
   slowMs,
+  table,
 } from "../hosts/steady-calls.js";
 import { type Cleanup, withCleanup } from "../live/cleanup.js";
 import { printChecked, printProgress, printTable, secondsText } from "../live/figures.js";
+import { readViews } from "../live/locations.js";
 import { type Login, openQueryClient } from "../live/query-client.js";
 
 const faults = {
@@ -65,7 +71,7 @@ function whole(text: string): number {
 }
 
 const beforeSeconds = 3;
-const settleTimeoutMs = 120_000;
+const settleTimeoutMs = 240_000;
 
 interface Trial {
   readonly topology: Topology;
@@ -91,11 +97,12 @@ async function check(cleanup: Cleanup, topology: Topology): Promise<boolean> {
   const rows: string[][] = [];
   for (const fault of options.faults)
     for (const machine of machines.slice(0, options.machines)) {
-      if (!(await until(() => isSettled(operator), settleTimeoutMs, 500))) throw new Error("a node has not rejoined");
-      rows.push(await withCleanup(cleanup, (own) => round(own, trial, fault, machine)));
+      if (!(await until(() => isSettled(operator), settleTimeoutMs, 500)))
+        throw new Error("the cluster has not settled");
+      rows.push(...(await withCleanup(cleanup, (own) => round(own, trial, fault, machine))));
     }
   printTable(
-    ["fault", "new leaders", ...callKinds.map((kind) => `${kind}s resumed`), "slow calls after the return"],
+    ["fault", "primary", "new leaders", ...callKinds.map((kind) => `${kind}s resumed`), "slow calls after the return"],
     rows,
   );
   const { calls, errors } = trial.steady;
@@ -112,12 +119,14 @@ async function check(cleanup: Cleanup, topology: Topology): Promise<boolean> {
 }
 
 /** Each client is told only one server, and learns the others from it. */
-async function round(cleanup: Cleanup, trial: Trial, fault: FaultName, machine: Machine): Promise<string[]> {
+async function round(cleanup: Cleanup, trial: Trial, fault: FaultName, machine: Machine): Promise<string[][]> {
   const { topology, login, steady } = trial;
   const logins = login.servers.map((server) => ({ ...login, servers: [server] }));
-  const stop = steady.start(await Promise.all(logins.map((one) => applicationOf(cleanup, one))));
+  const applications = await Promise.all(logins.map((one) => applicationOf(cleanup, one)));
+  const stop = steady.start(applications);
   await sleep(beforeSeconds * 1000);
   const led = await streamsLedBy(trial.node, machine);
+  const isThere = await primariesOn(machine, applications[0] as Application);
   const begunMs = performance.now();
   await faults[fault](topology, machine, true);
   await sleep(options.seconds * 1000);
@@ -130,16 +139,33 @@ async function round(cleanup: Cleanup, trial: Trial, fault: FaultName, machine: 
   const during = trial.changes.filter(({ atMs }) => atMs >= begunMs && atMs < endedMs);
   const elections = led.flatMap((stream) => during.find((change) => change.stream === stream)?.atMs ?? []);
   const elected = elections.length === 0 ? undefined : Math.max(...elections);
-  const resumedMs = callKinds.map((kind) =>
-    disturbedMs(
-      steady.calls.filter((call) => call.kind === kind),
-      begunMs,
-      endedMs,
-    ),
-  );
-  const later = steady.calls.filter(({ sentMs }) => sentMs >= endedMs);
-  const slow = `${later.filter(({ tookMs }) => tookMs > slowMs).length} of ${later.length}`;
-  return [name, elected === undefined ? "none" : secondsText(elected - begunMs), ...resumedMs.map(secondsText), slow];
+  return [true, false].map((there) => {
+    const calls = steady.calls.filter(({ key }) => isThere(key) === there);
+    const resumedMs = callKinds.map((kind) =>
+      disturbedMs(
+        calls.filter((call) => call.kind === kind),
+        begunMs,
+        endedMs,
+      ),
+    );
+    const later = calls.filter(({ sentMs }) => sentMs >= endedMs);
+    return [
+      ...[name, there ? "there" : "elsewhere", elected === undefined ? "none" : secondsText(elected - begunMs)],
+      ...resumedMs.map(secondsText),
+      `${later.filter(({ tookMs }) => tookMs > slowMs).length} of ${later.length}`,
+    ];
+  });
+}
+
+/** Returns whether a key's primary is on the machine now. */
+async function primariesOn(machine: Machine, { plain }: Application): Promise<(key: string) => boolean> {
+  const [[view], hash] = await Promise.all([readViews(plain), loadHash()]);
+  const def = view && tableNamed(view, table);
+  if (view === undefined || def === undefined) throw new Error(`the table ${table} is missing`);
+  return (key) => {
+    const position = positionOf(def, [key], hash);
+    return position.ok && machineOf(fragmentAt(view, def.id, position.value)?.primary ?? "") === machine.name;
+  };
 }
 
 function printTimeline({ topology, steady, changes }: Trial, name: string, begunMs: number): void {
@@ -169,9 +195,10 @@ async function applicationOf(cleanup: Cleanup, login: Login): Promise<Applicatio
   return { client: await clientOf(cleanup, login), plain };
 }
 
+/** The balancer must have returned the streams' leaders, as it does between real faults. */
 async function isSettled({ cluster }: Client): Promise<boolean> {
-  const listed = await cluster.nodes().catch(() => undefined);
-  return listed?.nodes.every(({ state }) => state === "up") === true;
+  const [listed, load] = await Promise.all([cluster.nodes(), cluster.natsLoad()]).catch(() => []);
+  return listed?.nodes.every(({ state }) => state === "up") === true && load?.balancing === "balanced";
 }
 
 /** Of the streams that requests depend on. */

@@ -234,6 +234,7 @@ function availability(printed: Printed): Published {
   return {
     ...columnsOf(printed, {
       fault: "machine and fault",
+      primary: "the fragment's primary",
       "new leaders": "elections",
       "any reads resumed": "`any` reads",
       "strong reads resumed": "`strong` reads",

@@ -12,6 +12,7 @@ export type CallKind = (typeof callKinds)[number];
 export interface SteadyCall extends TimedCall {
   readonly kind: CallKind;
   readonly client: number;
+  readonly key: string;
 }
 
 /** An application's connections to one server. */
@@ -20,7 +21,7 @@ export interface Application {
   readonly plain: QueryClient;
 }
 
-const table = "steady";
+export const table = "steady";
 const deadlineMs = 15_000;
 const everyMs = 200;
 /** A plain client must repeat a request that went to a lost router. */
@@ -40,7 +41,7 @@ export class SteadyCalls {
 
   async prepare(client: Client): Promise<void> {
     await client.admin.createTable({ name: table, fragments: 12 });
-    for (let row = 0; row < firstRows; row++) await this.insert(client);
+    for (let row = 0; row < firstRows; row++) await this.insert(client, this.keyFor("write"));
   }
 
   /** Returns a function that stops sending and waits for the replies. */
@@ -63,25 +64,34 @@ export class SteadyCalls {
 
   private send(kind: CallKind, application: Application, at: number): void {
     const sentMs = performance.now();
-    const call = this.call(kind, application)
+    const key = this.keyFor(kind);
+    const call = this.call(kind, key, application)
       .then(
         () => false,
         (error: unknown) => this.errors.push(`${kind} of client ${at}: ${String(error)}`) > 0,
       )
       .then((hasFailed) => {
-        this.calls.push({ kind, client: at, sentMs, tookMs: performance.now() - sentMs, hasFailed });
+        this.calls.push({ kind, client: at, key, sentMs, tookMs: performance.now() - sentMs, hasFailed });
         this.pending.delete(call);
       });
     this.pending.add(call);
   }
 
-  private call(kind: CallKind, { client, plain }: Application): Promise<void> {
-    if (kind === "plain read") return this.readPlainly(plain);
-    return kind === "write" ? this.insert(client) : this.read(kind, client);
+  private keyFor(kind: CallKind): string {
+    if (kind === "write") return `row/${this.count++}`;
+    const newest = this.acknowledged.length - 1;
+    const isNew = kind === "strong read" && newest > this.checked;
+    if (isNew) this.checked = newest;
+    return this.acknowledged[isNew ? newest : Math.floor(Math.random() * firstRows)] ?? "";
   }
 
-  private async readPlainly(plain: QueryClient): Promise<void> {
-    const body = { key: this.acknowledged[Math.floor(Math.random() * firstRows)], deadlineMs: attemptMs };
+  private call(kind: CallKind, key: string, { client, plain }: Application): Promise<void> {
+    if (kind === "plain read") return this.readPlainly(key, plain);
+    return kind === "write" ? this.insert(client, key) : this.read(kind, key, client);
+  }
+
+  private async readPlainly(key: string, plain: QueryClient): Promise<void> {
+    const body = { key, deadlineMs: attemptMs };
     for (const endMs = performance.now() + deadlineMs; performance.now() < endMs; await sleep(everyMs)) {
       const outcome = await plain.query(table, "get", body, attemptMs);
       if (outcome.kind === "answer" && fieldsOf(outcome.body).row) return;
@@ -89,17 +99,12 @@ export class SteadyCalls {
     throw new Error(`no router returned ${body.key}`);
   }
 
-  private async insert(client: Client): Promise<void> {
-    const key = `row/${this.count++}`;
+  private async insert(client: Client, key: string): Promise<void> {
     await client.table(table).put(key, { key }, { deadlineMs });
     this.acknowledged.push(key);
   }
 
-  private async read(kind: CallKind, client: Client): Promise<void> {
-    const newest = this.acknowledged.length - 1;
-    const isNew = kind === "strong read" && newest > this.checked;
-    if (isNew) this.checked = newest;
-    const key = this.acknowledged[isNew ? newest : Math.floor(Math.random() * firstRows)] ?? "";
+  private async read(kind: CallKind, key: string, client: Client): Promise<void> {
     const row = await client.table(table).get(key, { level: kind === "any read" ? "any" : "strong", deadlineMs });
     if (kind === "strong read" && !row) throw new Error(`the acknowledged row ${key} was not found`);
   }
