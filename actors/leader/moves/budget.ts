@@ -8,12 +8,10 @@ import type { NodeId } from "../../../src/base/names/subjects.js";
 import type { MoveView } from "../../../src/control/ledger/move.js";
 import type { ClusterView } from "../../../src/control/ledger/view.js";
 import { sum } from "../../../src/control/placement/shares.js";
-import type { NodeCapacity } from "../../../src/prediction/load/capacity-report.js";
 import { policyOf } from "../planner.js";
-import type { Sessions } from "../sessions.js";
 import type { LeaderState } from "../state.js";
 import { moveTuning } from "../tuning.js";
-import { concurrentMovesOf, type SharedMachine, sharedMachines } from "./pace.js";
+import { concurrentMovesOf, hasFewCores, type SharedMachine, sharedMachines } from "./pace.js";
 
 /** Light moves involve at most this fraction of an average node's replicas at once. */
 const lightShare = 1 / 12;
@@ -34,23 +32,10 @@ export function isCollectingSteps(
 ): boolean {
   if (view.moves.size === 0 || commands.length > 0) return false;
   const replicas = view.moves.size === 1 ? 0 : Math.max(...[...view.held.values()].map(({ size }) => size));
-  const slowed = [...sharedMachines(reportsOf(sessions)).values()].filter(({ pace }) => pace < 1);
+  const slowed = [...sharedMachines(sessions).values()].filter(({ pace }) => pace < 1);
   const nodes = Math.max(0, ...slowed.map((machine) => machine.nodes));
   const pauseMs = Math.max(recordPause.perReplicaMs * replicas, recordPause.perNodeMs * nodes);
   return pauseMs >= recordPause.minMs && nowMs - appendedAtMs < Math.min(pauseMs, recordPause.maxMs);
-}
-
-function reportsOf(sessions: Sessions): NodeCapacity[] {
-  return [...sessions.entries()].flatMap(([, { power }]) => power ?? []);
-}
-
-function hasFewCores(machine: SharedMachine | undefined): boolean {
-  return machine !== undefined && machine.maxEnds < moveTuning.perCluster;
-}
-
-/** Whether the node and others serve requests on a machine that can run only a few moves or splits beside them. */
-export function sharesFewCores(sessions: Sessions, node: NodeId): boolean {
-  return hasFewCores(sharedMachines(reportsOf(sessions)).get(sessions.get(node)?.power?.machine ?? ""));
 }
 
 /** Nodes that are starting take the cores that the machine can spare. */
@@ -79,7 +64,7 @@ export class MoveBudget {
     this.left = moveTuning.perCluster / partitions;
     this.copyShare = policyOf(view).prices.copyShare;
     const isStarting = state.moves.arrivals.isNextStarting(view, nowMs);
-    for (const [machine, shared] of sharedMachines(reportsOf(state.sessions)))
+    for (const [machine, shared] of sharedMachines(state.sessions))
       this.leftOnMachine.set(machine, allowedEnds(shared, isStarting) / partitions);
     const isLight = ({ id, phase, startedMs }: MoveView): boolean =>
       state.moves.light.has(id) && (phase !== "copying" || wallMs - startedMs < maxLightCopyMs);

@@ -2,7 +2,9 @@
 // latency (`load/move-pacer.ts`).
 // - A node with more demand than capacity is not limited: only the moves can relieve it.
 
+import type { NodeId } from "../../../src/base/names/subjects.js";
 import { type NodeCapacity, utilizationOf } from "../../../src/prediction/load/capacity-report.js";
+import type { Sessions } from "../sessions.js";
 import { moveTuning } from "../tuning.js";
 
 /**
@@ -40,12 +42,22 @@ export interface SharedMachine {
 }
 
 /** Nodes that share a machine delay each other, so one move on each of them may already be too many. */
-export function sharedMachines(reports: readonly NodeCapacity[]): Map<string, SharedMachine> {
+export function sharedMachines(sessions: Sessions): Map<string, SharedMachine> {
+  const reports = [...sessions.entries()].flatMap(([, { power }]) => power ?? []);
   const machines = new Map<string, SharedMachine>();
   for (const [machine, own] of Map.groupBy(reports, ({ machine }) => machine))
     if (machine !== undefined && own.length > 1)
       machines.set(machine, { nodes: own.length, pace: paceOf(own), maxEnds: maxEndsOf(own) });
   return machines;
+}
+
+export function hasFewCores(machine: SharedMachine | undefined): boolean {
+  return machine !== undefined && machine.maxEnds < moveTuning.perCluster;
+}
+
+/** Whether the node and others serve requests on a machine that can run only a few moves or splits beside them. */
+export function sharesFewCores(sessions: Sessions, node: NodeId): boolean {
+  return hasFewCores(sharedMachines(sessions).get(sessions.get(node)?.power?.machine ?? ""));
 }
 
 function paceOf(reports: readonly NodeCapacity[]): number {
