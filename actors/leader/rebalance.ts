@@ -127,7 +127,8 @@ function fillNodes(round: Round): void {
     loadOf: loadsOf(state),
   });
   const isCold = ({ fragment, to }: Transfer): boolean => formerlyOn(to)?.has(fragment.id) !== true;
-  for (const transfer of transfers.sort((a, b) => Number(isCold(a)) - Number(isCold(b)))) {
+  // Nodes that are filled in step can all take their share of the primaries long before the resize ends.
+  for (const transfer of transfers.sort((a, b) => Number(isCold(a)) - Number(isCold(b)) || a.held - b.held)) {
     const { fragment, from, to, held, share } = transfer;
     if (isCold(transfer) && !mayCopyTo(round, to)) continue;
     if (budget.isBusy(from) || budget.isBusy(to)) continue;

@@ -53,6 +53,18 @@ describe("a leader of nodes on one machine", () => {
     assert.deepEqual(causes(), ["join"]);
   });
 
+  it("fills several new nodes in step, although few moves run at once", () => {
+    const { sim, join } = cluster(2, 48, 1, {});
+    const added = ["n3", "n4", "n5", "n6"];
+    for (const id of added) join(id);
+    for (const id of added) sim.nodes.get(id)?.odd.clear();
+    const counts = (): number[] => added.map((id) => sim.sharedView().held.get(id)?.size ?? 0);
+    sim.until("the nodes are filled", () => {
+      assert.ok(Math.max(...counts()) - Math.min(...counts()) <= 2, counts().join());
+      return Math.min(...counts()) === 8;
+    });
+  });
+
   it("cuts one fragment at a time on few cores", () => {
     const splitsOn = (cores: number): number => {
       const { sim } = cluster(cores, 2, 45, { splitShare: 0.4, roundMs: 1000 });
