@@ -18,9 +18,10 @@ export const programs = {
     peers: lab("bench/peers", "comparison with PostgreSQL, MongoDB, etcd, JetStream KV and earlier commits"),
     record: lab("bench/record", "runs a benchmark or check, and saves its tables"),
     recovery: lab("bench/recovery", "recovery time after crashes"),
+    requests: lab("bench/requests", "what a get and a put cost at each stage, beside JetStream KV"),
     resize: lab("bench/resize", "cycles between three and six nodes, with tables of two sizes"),
     start: lab("bench/start", "start-up time and idle resource use"),
-    tables: lab("bench/tables", "writes the saved results into docs/reference/benchmarks.md"),
+    tables: lab("bench/tables", "writes the saved results into the manual"),
   },
   check: {
     availability: lab("check/availability", "availability in each second while a machine is frozen or partitioned"),

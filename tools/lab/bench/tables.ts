@@ -3,7 +3,7 @@
 
 import { readFile, writeFile } from "node:fs/promises";
 import { Command } from "commander";
-import { pageFile, requireSections, savedResults, withTables } from "../comparison/page.js";
+import { pageFiles, requireSections, savedResults, withTables } from "../comparison/page.js";
 import { runTrial } from "../live/cleanup.js";
 import { printProgress } from "../live/figures.js";
 
@@ -13,9 +13,9 @@ new Command("bench tables")
 
 await runTrial(async () => {
   const saved = savedResults();
-  const page = await readFile(pageFile, "utf8");
-  requireSections(page, saved);
-  await writeFile(pageFile, withTables(page, saved));
+  const pages = await Promise.all(pageFiles.map((file) => readFile(file, "utf8")));
+  requireSections(pages.join(), saved);
+  for (const [at, file] of pageFiles.entries()) await writeFile(file, withTables(pages[at] ?? "", saved));
   printProgress(saved.size === 0 ? "docs/benchmarks has no results" : `wrote ${[...saved.keys()].join(", ")}`);
   return true;
 });

@@ -1,5 +1,5 @@
-// Fills the marked sections of the manual's benchmark page from the files in docs/benchmarks.
-// Invariant: the page has one section for each entry of `published`, and the folder has no other results.
+// Fills the marked sections of the manual's benchmark pages from the files in docs/benchmarks.
+// Invariant: the pages have one section for each entry of `published`, and the folder has no other results.
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,9 @@ import { currentBuild } from "../upgrade/release.js";
 import { originSchema, originText, table } from "./markdown.js";
 import { published } from "./published.js";
 
-export const pageFile = join(currentBuild, "docs", "reference", "benchmarks.md");
+export const pageFiles = ["reference/benchmarks.md", "internals/benchmark-methods.md"].map((page) =>
+  join(currentBuild, "docs", page),
+);
 const resultsFolder = join(currentBuild, "docs", "benchmarks");
 const endMarker = "<!-- end of results -->";
 const section = /(<!-- results: (\S+) -->).*?(<!--.*?-->|$)/gs;

@@ -395,6 +395,10 @@ function start({ cell }: Printed): Published {
   };
 }
 
+function requests(printed: Printed): Published {
+  return columnsOf(printed, Object.fromEntries(Object.keys(printed.rows[0] ?? {}).map((head) => [head, head])));
+}
+
 function soak(saved: unknown): Published {
   const { durationMs, totals, failures, trends } = soakSchema.parse(saved);
   const row = (label: string, resource: string, owner: string): Row => {
@@ -440,5 +444,6 @@ export const published: ReadonlyMap<string, (saved: unknown) => Published> = new
   ["total-forecast.json", recorded(totalForecast)],
   ["backup.json", recorded(backup)],
   ["start.json", recorded(start)],
+  ["requests.json", recorded(requests)],
   ["soak.json", soak],
 ]);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { ratiosOf } from "../../../../tools/lab/comparison/forecasts.js";
-import { pageFile, requireSections, savedResults, withTables } from "../../../../tools/lab/comparison/page.js";
+import { pageFiles, requireSections, savedResults, withTables } from "../../../../tools/lab/comparison/page.js";
 
 const origin = { command: "run it", version: "1.0.0", commit: "abc123", date: "2026-01-01", hardware: "2 cores" };
 const pageWith = (file: string, text: string): string =>
@@ -24,7 +24,7 @@ describe("benchmark page", () => {
   const bytes = ["bytes received per byte written", "4.32", "4.4321"];
 
   it("agrees with the saved results", () => {
-    const page = readFileSync(pageFile, "utf8");
+    const page = pageFiles.map((file) => readFileSync(file, "utf8")).join();
     const saved = savedResults();
     assert.ok(saved.size > 10, "results to judge");
     requireSections(page, saved);
@@ -55,7 +55,7 @@ describe("benchmark page", () => {
   it("rejects a missing figure, table, section or end marker", () => {
     assert.throws(() => filled("traffic.json", trafficWith(true, puts)), /traffic.json lacks.*bytes received/);
     assert.throws(() => filled("a.json", {}), /a.json has no table/);
-    const page = readFileSync(pageFile, "utf8");
+    const page = pageFiles.map((file) => readFileSync(file, "utf8")).join();
     assert.throws(() => requireSections(page, new Map([["a.json", {}]])), /no section for a.json/);
     assert.throws(() => withTables(`<!-- results: soak.json -->${page}`, new Map()), /must end with/);
   });
