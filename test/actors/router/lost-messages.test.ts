@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createClient } from "../../../cluster/client/client.js";
-import { subjects } from "../../../src/base/names/subjects.js";
+import { streams, subjects } from "../../../src/base/names/subjects.js";
 import { Sessions } from "../../sim/combined/sessions.js";
 import { VirtualTime } from "../../sim/combined/virtual-time.js";
-import { execOf, hash, ScriptedWorld } from "./scripted-world.js";
+import { execOf, hash, nodes, ScriptedWorld } from "./scripted-world.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 describe("a scan on a node that fails", () => {
@@ -52,6 +52,26 @@ describe("requests while a node fails", () => {
     };
     return { world, first, second, handOver, down, send, sentTo };
   }
+
+  it("lists a successor as the writer of the stream that it now writes most of", () => {
+    const { world, handOver, down } = cluster();
+    const writers = (): unknown => world.body(world.ask(subjects.cluster("nodes"), {})).logWriters;
+    assert.deepEqual(writers(), []);
+    world.append(down, handOver);
+    assert.deepEqual(writers(), [{ stream: streams.log(0), node: "n2" }]);
+  });
+
+  it("a weak read goes to another replica as soon as its node is down", () => {
+    const { world, down } = cluster();
+    world.ask("foreshard.query.t.get", { key: "a", level: "any" });
+    const node = nodes.find((one) => subjects.exec(one) === world.asks[0]?.subject) ?? assert.fail();
+    world.append({ ...down, node, incarnation: `${node}-1` });
+    world.pass(30);
+    assert.deepEqual(
+      world.asks.map(({ subject }) => subject === subjects.exec(node)),
+      [true, false],
+    );
+  });
 
   for (const op of ["get", "put"]) {
     it(`${op}: is sent to the successor as soon as that is known`, () => {

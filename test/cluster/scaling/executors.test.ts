@@ -78,6 +78,13 @@ describe("local nodes", () => {
     assert.deepEqual(await Promise.all([16, 3, 0.5].map(mostAtOnce)), [5, 2, 1]);
   });
 
+  it("are not started after one has failed to", async () => {
+    let starts = 0;
+    const start = async () => (++starts === 2 ? fail("UNAVAILABLE", "no memory") : ok("n"));
+    await machine({ start, cores: 2 }).scaler.follow({ ...calm, running: 8 }, going);
+    assert.equal(starts, 2);
+  });
+
   it("keep their folder and restart if needed again during shutdown", async () => {
     const { scaler, did } = machine({ known: async () => ({ nodes: [{ id: "n3" }] }) });
     await scaler.follow({ ...calm, release: ["n3"] }, going);

@@ -1,11 +1,20 @@
 import assert from "node:assert/strict";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
-import { homeStreams } from "../../../../src/control/placement/log-streams.js";
+import { homeStreams, mainWriters } from "../../../../src/control/placement/log-streams.js";
 
 describe("the choice of log streams", () => {
   it("leaves existing nodes in their streams and gives an added node an unused one", () => {
     const fragments = [0, 0, 2].map((group) => ({ primary: group === 0 ? "n2" : "n10", group }));
     assert.deepEqual(Object.fromEntries(homeStreams([0, 2, 4], fragments, ["n1"])), { n2: 0, n10: 2, n1: 4 });
+  });
+
+  it("names a stream's writer only if that has more than half of its fragments", () => {
+    const writers = [["n1", "n2", "n2"], ["n1", "n2"], ["n3"]];
+    const fragments = writers.flatMap((primaries, group) => primaries.map((primary) => ({ primary, group })));
+    assert.deepEqual(mainWriters(fragments), [
+      { group: 0, primary: "n2" },
+      { group: 2, primary: "n3" },
+    ]);
   });
 
   it("is balanced, and settles as logs move to it", () => {
