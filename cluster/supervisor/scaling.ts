@@ -177,8 +177,8 @@ export function ownNodes(ports: Parts): OwnNodes {
   /** The supervisor lists a node only once its folder is ready. */
   const starting = new Set<string>();
   return {
-    // A permanently failed node is not counted, so that it gets replaced.
     cores: availableCores(),
+    // A permanently failed node is not counted, so that it gets replaced.
     ids: () => nodesOf(supervisor, ({ isGivenUp }) => !isGivenUp),
     async start() {
       const taken = new Set([...nodesOf(supervisor), ...starting]);

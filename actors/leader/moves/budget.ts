@@ -1,7 +1,7 @@
 // Counts running moves against the limits of their nodes, their machines and the cluster. A full copy counts as one. A
 // light move, of a tiny fragment or onto parked rows, mostly waits for ledger records, and counts for less the more
 // fragments there are.
-// Invariant: a machine without moves can start one, so a resize ends however slow the nodes are.
+// Invariant: a machine without moves can start one unless a node is starting on it, so a resize ends however slow the nodes are.
 
 import type { Context } from "../../../src/base/kernel/context.js";
 import type { NodeId } from "../../../src/base/names/subjects.js";

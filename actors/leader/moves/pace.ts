@@ -1,6 +1,7 @@
 // Limits how many copies of a join or drain a node takes part in at once, by the pace that it derives from its request
 // latency (`load/move-pacer.ts`).
-// - A node with more demand than capacity is not limited: only the moves can relieve it.
+// - A node with more demand than capacity is not paced: only the moves can relieve it.
+// - Nodes that share a machine are also limited by its cores.
 
 import type { NodeId } from "../../../src/base/names/subjects.js";
 import { type NodeCapacity, utilizationOf } from "../../../src/prediction/load/capacity-report.js";

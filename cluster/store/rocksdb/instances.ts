@@ -33,7 +33,7 @@ interface Open {
 export type Closing = "keep" | "destroy";
 
 const segmentsInLog = 8;
-const keysPerTransaction = 4096;
+const erasedAtOnce = 4096;
 
 function writtenKey(id: number): Bytes {
   return keyBytes(`\u0001written ${id}`);
@@ -238,7 +238,7 @@ export class Instances {
     for (const range of erased)
       for (const { key, value } of instance.scan(range, { isBulk: true })) {
         open.litter.bytes += value.length;
-        if (found.push(key) === keysPerTransaction) write(found.splice(0), []);
+        if (found.push(key) === erasedAtOnce) write(found.splice(0), []);
       }
     write(found, []);
     write(keys, values);
