@@ -60,7 +60,10 @@ export function runJob<State extends Shard>(state: State, job: BackgroundJob<Sta
     return none;
   }
   if (waitMs > 0) return [wake(job.name, waitMs)];
+  const { range } = state.replica;
   return afterLoad(state, job.plan(state), inBackground, context, (now) => {
+    // A merge during the load can add a whole slice of rows.
+    if (state.replica.range !== range) return runJob(state, job, now);
     reschedule(state, job.name);
     return job.run(state, now);
   });
