@@ -21,11 +21,14 @@ export interface Pacing {
 const maxThreads = 4;
 const maxSliceBytes = 16 * 1024 * 1024;
 const slicesPerS = 4;
+const rootPrefix = `foreshard-files-${encodeURIComponent(hostname())}@`;
 
 export class FileWorkers {
   readonly threads = Math.min(maxThreads, Math.max(2, availableParallelism()));
   readonly link = new ModuleThreads<typeof linkThread>("cluster/bulk/files/link-thread.js");
   private readonly pool = new ModuleThreads<Work>("cluster/bulk/files/work-thread.js", this.threads);
+  /** Even a command that needs no folder removes them, such as a resumed one that has nothing left to load. */
+  private readonly leftoversRemoved = removeLeftovers();
   private root: Promise<string> | undefined;
 
   constructor(readonly signal?: AbortSignal | undefined) {}
@@ -54,24 +57,22 @@ export class FileWorkers {
 
   /** An empty folder in `TMPDIR`. */
   async newFolder(): Promise<string> {
-    this.root ??= newRoot();
+    this.root ??= this.leftoversRemoved.then(() => mkdtemp(join(tmpdir(), `${rootPrefix}${process.pid}-`)));
     return mkdtemp(join(await this.root, "part-"));
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.link.close(), this.pool.close()]);
+    await Promise.all([this.link.close(), this.pool.close(), this.leftoversRemoved]);
     const root = await this.root?.catch(() => undefined);
     if (root !== undefined) await removeFolder(root);
   }
 }
 
-/** Also removes the folders that killed commands have left on this machine. */
-async function newRoot(): Promise<string> {
-  const prefix = `foreshard-files-${encodeURIComponent(hostname())}@`;
+/** Removes the folders that killed commands have left on this machine. */
+async function removeLeftovers(): Promise<void> {
   for (const name of await readdir(tmpdir()).catch(() => []))
-    if (name.startsWith(prefix) && hasEnded(Number.parseInt(name.slice(prefix.length), 10)))
+    if (name.startsWith(rootPrefix) && hasEnded(Number.parseInt(name.slice(rootPrefix.length), 10)))
       await removeFolder(join(tmpdir(), name)).catch(() => undefined);
-  return mkdtemp(join(tmpdir(), `${prefix}${process.pid}-`));
 }
 
 function hasEnded(pid: number): boolean {
