@@ -5,7 +5,7 @@
 import { Match, type Msg, type MsgHdrs } from "nats";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { encodeLargeIntegers } from "../../src/base/kernel/integers.js";
-import { packMessage, unpackInPlace } from "../../src/base/kernel/msgpack.js";
+import { packLent, unpackInPlace } from "../../src/base/kernel/msgpack.js";
 import { readJsonWithBigInts } from "../../src/base/text/json.js";
 import { fromJson, toExactJson, toJson } from "../../src/data/query/json.js";
 
@@ -62,9 +62,9 @@ export function formLike(bytes: Uint8Array): BodyEncoding {
   return looksLikeJson(bytes) ? "json" : "msgpack";
 }
 
-/** The result must be sent immediately. */
+/** The result must be sent or copied before anything else is encoded. */
 export function encodeBody(body: unknown, form: BodyEncoding): Uint8Array {
-  if (form === "msgpack") return packMessage(body);
+  if (form === "msgpack") return packLent(body);
   return text.encode(JSON.stringify(form === "json" ? toJson(body) : toExactJson(body), bigAsText));
 }
 

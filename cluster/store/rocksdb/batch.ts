@@ -1,7 +1,7 @@
 // The changes that one record of the write log makes to each instance.
 
 import type { Bytes } from "../../../src/base/kernel/bytes.js";
-import { packMessage, unpackInPlace } from "../../../src/base/kernel/msgpack.js";
+import { packLent, unpackInPlace } from "../../../src/base/kernel/msgpack.js";
 import { type KeyRange, keyBytes, keyRangeOf } from "../overlay.js";
 import { Damage } from "./instance.js";
 
@@ -38,8 +38,9 @@ export interface LoggedChange extends Change {
 
 type Packed = [instance: number, previous: number, erased: [Bytes, Bytes][], keys: Bytes[], values: (Bytes | null)[]];
 
+/** The result lasts until anything else is packed. */
 export function packChanges(changes: readonly LoggedChange[]): Bytes {
-  return packMessage(
+  return packLent(
     changes.map(({ instance, previous, erased, keys, values }): Packed => {
       return [instance, previous, erased.map(({ from, to }) => [keyBytes(from), keyBytes(to)]), keys, values];
     }),

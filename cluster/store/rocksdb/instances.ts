@@ -162,7 +162,7 @@ export class Instances {
     const changes = [...batch.changes].map(([id, change]) => {
       return { ...change, instance: id, previous: this.openOf(id).applied };
     });
-    await this.log.append(packChanges(changes));
+    await this.log.append(() => packChanges(changes));
     this.unapplied = changes;
   }
 

@@ -59,9 +59,10 @@ export class WriteLog {
     }
   }
 
-  /** Returns the record's number. After an error, the log is as it was. */
-  async append(payload: Bytes): Promise<number> {
+  /** Returns the record's number. After an error, the log is as it was. `encode` may reuse its memory. */
+  async append(encode: () => Bytes): Promise<number> {
     const { fd, segment } = await this.writable();
+    const payload = encode();
     const head = Buffer.alloc(headBytes);
     head.writeUInt32BE(payload.length);
     head.writeUInt32BE(headChecksum(head, 0, segment.bytes), 4);

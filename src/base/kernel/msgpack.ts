@@ -35,6 +35,11 @@ export function packMessage(value: unknown): Bytes {
   return packr.pack(value);
 }
 
+/** Like `packMessage`, but the next call of any of these functions overwrites the bytes. Reused memory is much cheaper. */
+export function packLent(value: unknown): Bytes {
+  return packr.pack(value, msgpackr.RESET_BUFFER_MODE);
+}
+
 /** Like `packMessage`, but returns a plain Uint8Array, for bytes that are soon copied into a record or the store. */
 export function packTransient(value: unknown): Bytes {
   const { buffer, byteOffset, length } = packr.pack(value);
