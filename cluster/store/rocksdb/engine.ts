@@ -7,6 +7,7 @@ import { type Bytes, byteText, emptyBytes } from "../../../src/base/kernel/bytes
 import type { ReceivedFiles, StoreClear } from "../../../src/base/kernel/effect.js";
 import { fail, ok, type Result } from "../../../src/base/kernel/fault.js";
 import { InvariantViolation, invariant } from "../../../src/base/kernel/invariant.js";
+import { allRows } from "../../../src/data/fragment/digest-buckets.js";
 import { indexKey } from "../../../src/data/fragment/layout.js";
 import type { Store, StoreEntry } from "../../../src/data/fragment/store.js";
 import type { PositionRange } from "../../../src/data/table/table.js";
@@ -16,7 +17,7 @@ import type { Engine, EngineHost, StoreContext } from "../engine.js";
 import { rootIn, transfersIn } from "../folder.js";
 import { isOutOfSpace } from "../free-space.js";
 import type { StoreFiles, StoreStats } from "../node-store.js";
-import { keyRangeOf, Layer } from "../overlay.js";
+import { hasClears, keyRangeOf, Layer } from "../overlay.js";
 import { rangeIn, type StoredKeys } from "../reads.js";
 import { ModuleThreads } from "../threads.js";
 import { shared, tablesOf } from "./extents.js";
@@ -24,6 +25,7 @@ import { Damage, Instance, instanceFolder, isDamage } from "./instance.js";
 import type { Closing } from "./instances.js";
 import { filesOf } from "./layout.js";
 import { InstanceLoader } from "./loader.js";
+import { RowCache } from "./row-cache.js";
 import { InstanceKeys, storedKeysOf } from "./stored-keys.js";
 import { type Sizing, tuning } from "./tuning.js";
 import type * as writerThread from "./writer-thread.js";
@@ -37,6 +39,7 @@ export class RocksDbEngine implements Engine {
   private readonly writer = new ModuleThreads<typeof writerThread>("cluster/store/rocksdb/writer-thread.js");
   private readonly instanceLoader: InstanceLoader;
   private readonly handles = new Map<number, Instance>();
+  private rowCache = new RowCache(0);
   private instanceKeys = new InstanceKeys([], (id) => this.handles.get(id) as Instance);
   private allKeys = this.storedKeys(undefined);
   private status: Status | undefined;
@@ -49,7 +52,8 @@ export class RocksDbEngine implements Engine {
   constructor(readonly context: StoreContext) {
     const { dir, io } = context;
     const isSmall = (): boolean => this.usedBytes <= tuning.cachedStoreBytes;
-    this.instanceLoader = new InstanceLoader(rootIn(dir), { keys: () => this.instanceKeys, isSmall }, io);
+    const hasRow = (key: Bytes): boolean => this.rowCache.has(key);
+    this.instanceLoader = new InstanceLoader(rootIn(dir), { keys: () => this.instanceKeys, isSmall, hasRow }, io);
     const request = (kind: "align" | "rebuild") => (rows: StoreClear) => {
       this.digestRequests.push([kind, { from: Uint8Array.from(rows.from), to: Uint8Array.from(rows.to) }]);
       this.startUpkeep();
@@ -74,6 +78,7 @@ export class RocksDbEngine implements Engine {
 
   /** Runs crash recovery. */
   async open(sizing: Sizing): Promise<void> {
+    this.rowCache = new RowCache(sizing.rowCacheBytes);
     await this.call(() => this.writer.call("open", { dir: this.context.dir, sizing }));
   }
 
@@ -105,6 +110,8 @@ export class RocksDbEngine implements Engine {
     });
     await this.context.io.transaction(layer.writes.size, flushed);
     this.flushes++;
+    if (files !== undefined || hasClears([layer], keyRangeOf(allRows))) this.rowCache.clear();
+    else this.rowCache.update(layer);
   }
 
   startUpkeep(): void {
@@ -152,12 +159,13 @@ export class RocksDbEngine implements Engine {
   }
 
   private storedKeys(rows: PositionRange | undefined): StoredKeys {
-    return storedKeysOf(this.instanceKeys, { rows }, (error) => {
+    const keys = storedKeysOf(this.instanceKeys, { rows }, (error) => {
       const message = error instanceof Error ? error.message : String(error);
       this.report(isDamage(error) ? new Damage(message) : new ReadError(message));
       // Throw, so that the caller cannot continue without the value.
       throw error;
     });
+    return { ...keys, get: (key) => this.rowCache.get(key, keys.get) };
   }
 
   private report(error: unknown): void {

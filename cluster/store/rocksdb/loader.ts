@@ -16,6 +16,7 @@ import type { InstanceKeys } from "./stored-keys.js";
 export interface LoadedStore {
   keys(): InstanceKeys;
   isSmall(): boolean;
+  hasRow(key: Uint8Array): boolean;
 }
 
 export class InstanceLoader implements Loader {
@@ -34,7 +35,7 @@ export class InstanceLoader implements Loader {
 
   isCached(read: StoreRead): boolean {
     if (this.isClosed || this.store.isSmall()) return true;
-    return read instanceof Uint8Array && this.store.keys().holderOf(read).isCached(read);
+    return read instanceof Uint8Array && (this.store.hasRow(read) || this.store.keys().holderOf(read).isCached(read));
   }
 
   async load(reads: readonly StoreRead[], options: LoadOptions): Promise<void> {

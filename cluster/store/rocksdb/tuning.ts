@@ -7,6 +7,8 @@ export const tuning = {
   maxFlushBytes: 16 * MiB,
   /** A restart replays up to `logFactor` times this much. */
   maxWriteBufferBytes: 512 * MiB,
+  /** A larger one would stall the event loop when its hash table grows. */
+  maxRowCacheBytes: 64 * MiB,
   /** The memory that a buffered write takes in addition to its key and value. */
   entryOverheadBytes: 40,
   /** The write log may be this many times as large as the write buffers. */
@@ -35,6 +37,7 @@ export const tuning = {
 
 export interface Sizing {
   readonly blockCacheBytes: number;
+  readonly rowCacheBytes: number;
   /** For all instances together. */
   readonly writeBufferBytes: number;
   /** A replica of this size gets an instance of its own. It keeps that until it is a quarter as large. */
@@ -51,11 +54,13 @@ export function ownInstanceBytes(): number {
   return Number(process.env.FORESHARD_STORE_INSTANCE_BYTES ?? 16 * MiB);
 }
 
-/** The write buffers get half of the store's memory, and the block cache the rest. */
+/** The write buffers get half of the store's memory, and the caches the rest. */
 export function sizingFor(storeBytes: number): Sizing {
   const writeBufferBytes = Math.min(storeBytes / 2, tuning.maxWriteBufferBytes);
+  const rowCacheBytes = Math.min(storeBytes / 8, tuning.maxRowCacheBytes);
   return {
-    blockCacheBytes: Math.round(storeBytes - writeBufferBytes),
+    blockCacheBytes: Math.round(storeBytes - writeBufferBytes - rowCacheBytes),
+    rowCacheBytes,
     writeBufferBytes,
     ownInstanceBytes: ownInstanceBytes(),
     maxInstances: Math.min(1024, Math.floor(storeBytes / (600 * KiB))),
