@@ -6,7 +6,7 @@
 // - The memory of a sealed row becomes a chunk itself, which is only read.
 
 import { randomInt } from "node:crypto";
-import type { Bytes } from "../../src/base/kernel/bytes.js";
+import { type Bytes, compareBytes } from "../../src/base/kernel/bytes.js";
 import { rowValueBytes, writeRowValue } from "../../src/data/fragment/layout.js";
 import type { SealedWrite } from "../../src/data/fragment/sealed-write.js";
 
@@ -60,14 +60,17 @@ export class EntryTable {
   private current = -1;
   private used = 0;
 
-  /** Refers to the memory instead of copying it. */
+  /** Refers to the memory instead of copying it. The entries are sorted by key, in which order a store is fastest. */
   static of({ memory, lengths }: PackedEntries): EntryTable {
-    const table = new EntryTable();
+    const entries: { readonly key: Bytes; readonly valueLength: number }[] = [];
     for (let [at, offset] = [0, 0]; at < lengths.length; at += 2) {
       const [keyLength, valueLength] = [lengths[at] as number, lengths[at + 1] as number];
-      table.refer(memory, offset, new Uint8Array(memory, offset, keyLength), valueLength);
+      entries.push({ key: new Uint8Array(memory, offset, keyLength), valueLength });
       offset += keyLength + Math.max(0, valueLength);
     }
+    const table = new EntryTable();
+    for (const { key, valueLength } of entries.sort((a, b) => compareBytes(a.key, b.key)))
+      table.refer(memory, key.byteOffset, key, valueLength);
     return table;
   }
 

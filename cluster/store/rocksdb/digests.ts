@@ -92,7 +92,7 @@ export class Digests {
       return deleted.some(({ from, to }) => from <= text && text < to);
     };
     const reads = new ReadTimes();
-    const readOld = (key: Bytes) => (isDeleted(key) ? undefined : reads.time(() => keys.holderOf(key).get(key)));
+    const readOld = (key: Bytes) => (isDeleted(key) ? undefined : reads.time(() => keys.holderOf(key).borrow(key)));
     const loading: Promise<void>[] = [];
     for (let entry = 0; entry < writes.size; entry++) {
       if (writes.firstByte(entry) !== rowKeyspace) continue;

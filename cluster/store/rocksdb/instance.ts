@@ -200,6 +200,12 @@ export class Instance {
     return (this.snapshot ?? this.db).getSync(key);
   }
 
+  /** Like `get`, but the value lasts only until this thread's next read. */
+  borrow(key: Bytes): Bytes | undefined {
+    const lent = this.db.getBinaryFastSync(key) as (Bytes & { readonly end?: number }) | undefined;
+    return lent && new Uint8Array(lent.buffer, lent.byteOffset, lent.end ?? lent.length);
+  }
+
   /** The binding's own test would also start to load the value, outside the node's queues. */
   isCached(key: Bytes): boolean {
     const { store } = this.db;

@@ -3,6 +3,8 @@
 // - The buckets in memory partition all row keys. A bucket's digest is exact or unknown.
 // - Only buckets that are known and have rows are stored.
 // - Background scans compute unknown digests and divide large buckets. Ascending inserts, as in a copy, need no scan.
+// - A bucket that one transaction largely overwrites stays unknown for a while. One scan afterwards costs less than
+//   reading the old value of each row.
 // Bounds are row keys with one character per byte.
 
 import { type Bytes, byteText, compareBytes } from "../../base/kernel/bytes.js";
@@ -16,6 +18,8 @@ export const allRows: StoreClear = { from: Uint8Array.of(rowKeyspace), to: Uint8
 const [firstKey, endKey] = [byteText(allRows.from), byteText(allRows.to)];
 /** Relative to the target size, when a bucket is divided and when two are merged. */
 const [maxFill, minFill] = [2, 0.5];
+/** A bucket is suspended for `transactions` if one replaces this share of its rows, and at least `minRows`. */
+const suspension = { share: 1 / 8, minRows: 64, transactions: 32 };
 
 export interface BucketSize {
   readonly rows: number;
@@ -49,6 +53,10 @@ export class DigestBuckets implements DigestControl {
   private readonly changed = new Set<string>();
   /** The starts of the buckets that need a scan. */
   private readonly pending = new Set<string>();
+  /** The rows that this transaction has replaced in each bucket. */
+  private readonly replaced = new Map<Bucket, number>();
+  /** The transactions for which a bucket is not scanned yet, by its start. */
+  private readonly suspended = new Map<string, number>();
   /** The bounds of replicas, across which buckets are not merged. */
   private readonly bounds = new Set<string>();
   /** The ends of replicas, by their starts. Elsewhere, as in parked rows after a restart, the bounds are not known. */
@@ -71,7 +79,7 @@ export class DigestBuckets implements DigestControl {
 
   /** Continues from the stored buckets: after a start, or a transaction that failed. */
   load(entries: Iterable<StoreEntry>): void {
-    for (const set of [this.stored, this.changed, this.pending]) set.clear();
+    for (const set of [this.stored, this.changed, this.pending, this.replaced, this.suspended]) set.clear();
     this.newBounds = [...this.bounds];
     this.buckets = [];
     for (const entry of entries) {
@@ -143,6 +151,7 @@ export class DigestBuckets implements DigestControl {
     if (text <= bucket.maxKey) {
       const old = readOld(key);
       if (old?.length === 0) return this.replace(bucket, undefined, bucket.to);
+      if (old !== undefined && this.isOverwritten(bucket, bucket.digest.rows)) return this.suspend(bucket);
       if (old !== undefined) bucket.digest.count(this.entryOf(key, old), this.hash, -1);
     } else if (value !== undefined) {
       if (this.fillOf(bucket.digest) >= 1) bucket = this.bucketAt(this.cut(after(bucket.maxKey)));
@@ -187,6 +196,10 @@ export class DigestBuckets implements DigestControl {
 
   /** The writes that bring the stored buckets up to date. */
   takeWrites(): StoreWrite[] {
+    this.replaced.clear();
+    for (const [from, left] of this.suspended)
+      if (left > 0) this.suspended.set(from, left - 1);
+      else if (this.suspended.delete(from)) this.changed.add(from);
     for (const from of this.changed) this.mergeIfSmall(this.indexOf(from));
     const writes: StoreWrite[] = [];
     for (const from of this.changed) {
@@ -202,6 +215,18 @@ export class DigestBuckets implements DigestControl {
     this.changed.clear();
     if (this.pending.size === 0) this.backlog = 0;
     return writes;
+  }
+
+  /** Counts one replaced row. */
+  private isOverwritten(bucket: Bucket, rows: number): boolean {
+    const count = (this.replaced.get(bucket) ?? 0) + 1;
+    this.replaced.set(bucket, count);
+    return count >= Math.max(suspension.minRows, suspension.share * rows);
+  }
+
+  private suspend(bucket: Bucket): void {
+    this.replace(bucket, undefined, bucket.to);
+    this.suspended.set(bucket.from, suspension.transactions);
   }
 
   private append(to: string, digest: RangeDigest | undefined): void {
@@ -260,9 +285,9 @@ export class DigestBuckets implements DigestControl {
   }
 
   /** A wrong digest that counts no rows is not stored, so no comparison would find it. */
-  private needsScan({ digest }: Bucket): boolean {
-    if (digest === undefined || (digest.rows <= 0 && digest.sum !== 0n)) return true;
-    return this.fillOf(digest) > maxFill;
+  private needsScan({ from, digest }: Bucket): boolean {
+    if (digest === undefined) return !this.suspended.has(from);
+    return (digest.rows <= 0 && digest.sum !== 0n) || this.fillOf(digest) > maxFill;
   }
 
   private fillOf({ rows, bytes }: Pick<RangeDigest, "rows" | "bytes">): number {

@@ -30,11 +30,11 @@ describe("a layer of buffered commits", () => {
     assert.equal(added.length, 0);
   });
 
-  it("has the same entries after they were packed for another thread, and keeps its own", async () => {
+  it("has the same entries, sorted, after they were packed for another thread, and keeps its own", async () => {
     const bytes = (maxLength: number) => fc.uint8Array({ maxLength, max: 3 });
     const write = fc.record({ key: bytes(2), value: fc.option(bytes(40), { nil: undefined }) });
     const entriesOf = ({ writes }: Layer) =>
-      Array.from({ length: writes.size }, (_, at) => [writes.key(at), writes.value(at)]);
+      Array.from({ length: writes.size }, (_, at) => [writes.key(at), writes.value(at)] as const);
     await fc.assert(
       fc.property(fc.array(write, { maxLength: 200 }), (writes) => {
         const layer = new Layer();
@@ -43,7 +43,10 @@ describe("a layer of buffered commits", () => {
         const copy = new Layer(
           EntryTable.of(structuredClone(packed, { transfer: [packed.memory, packed.lengths.buffer] })),
         );
-        assert.deepEqual(entriesOf(copy), entriesOf(layer));
+        assert.deepEqual(
+          entriesOf(copy),
+          entriesOf(layer).sort(([a], [b]) => Buffer.compare(a, b)),
+        );
         for (const { key } of writes) assert.deepEqual(lookUp([copy], key), lookUp([layer], key));
       }),
     );

@@ -16,7 +16,7 @@ import { decodeBucket } from "../../../../src/data/fragment/range-digests.js";
 const hash = await loadHash();
 const prefix = tablePrefix(0, 1);
 const rowsOf = (version: number): StoreWrite[] =>
-  Array.from({ length: 100 }, (_, at) => ({
+  Array.from({ length: 60 }, (_, at) => ({
     key: rowKey(prefix, Uint8Array.of(at)),
     value: version > 1 && at % 5 === 0 ? undefined : rowValue(version, Uint8Array.of(at)),
   }));
@@ -59,12 +59,12 @@ describe("the digests of a store on RocksDB", () => {
 
   for (const [disk, limitMs, loads] of [
     ["directly while they are cached", Number.POSITIVE_INFINITY, 0],
-    ["concurrently once nine of them have waited for the disk", -1, 91],
+    ["concurrently once nine of them have waited for the disk", -1, 51],
   ] as const)
     it(`read old values ${disk}, and equal those of a scan`, async () => {
       Object.assign(tuning.oldValues, { slowMs: limitMs });
       const { digest } = await bucketsOf(rowsOf(2));
-      assert.equal(digest?.rows, 80);
+      assert.equal(digest?.rows, 48);
       assert.deepEqual(await bucketsOf(rowsOf(1), rowsOf(2)), { digest, loads });
     });
 });

@@ -1,9 +1,18 @@
 import assert from "node:assert/strict";
+import { compareBytes, joinBytes } from "../../../../src/base/kernel/bytes.js";
 import type { StoreClear, StoreWrite } from "../../../../src/base/kernel/effect.js";
 import { seededRandom } from "../../../../src/base/kernel/random.js";
 import { allRows, DigestBuckets } from "../../../../src/data/fragment/digest-buckets.js";
 import { rowKey } from "../../../../src/data/fragment/layout.js";
-import { bucketKey, bucketRange, bucketsIn, rangeDigest } from "../../../../src/data/fragment/range-digests.js";
+import {
+  bucketKey,
+  bucketRange,
+  bucketsIn,
+  decodeBucket,
+  RangeDigest,
+  rangeDigest,
+  type StoredBucket,
+} from "../../../../src/data/fragment/range-digests.js";
 import { testHash } from "../../../hash.js";
 import { bucketFaults } from "../../../sim/check/digests.js";
 import { SimStore } from "../../../sim/store.js";
@@ -107,6 +116,50 @@ describe("maintained range digests", () => {
     buckets.applyRequests();
     assert.deepEqual([buckets.takeWrites(), buckets.hasWork], [[], false]);
   });
+
+  for (const [count, reads] of [
+    [63, 63],
+    [200, 64],
+  ] as const)
+    it(`read ${reads} old values for ${count} replaced rows of 200, and catch up on any others with one scan`, () => {
+      const buckets = new DigestBuckets(testHash);
+      const rows = rowsOf(200).map(({ key }) => ({ key, value: Uint8Array.of(1) }));
+      const stored = new Map<string, StoredBucket | undefined>();
+      let [oldReads, scans] = [0, 0];
+      const commit = (): void => {
+        for (const { key, value } of buckets.takeWrites())
+          stored.set(String(key), value && decodeBucket({ key, value }));
+      };
+      const scan = (): void => {
+        for (let next = buckets.nextScan(); next !== undefined; next = buckets.nextScan()) {
+          const { from, to } = next.span;
+          for (const row of rows)
+            if (compareBytes(from, row.key) <= 0 && compareBytes(row.key, to) < 0) next.visit(row);
+          next.end();
+          commit();
+          scans++;
+        }
+      };
+      buckets.align(between(0, 200));
+      buckets.applyRequests();
+      commit();
+      scan();
+      scans = 0;
+      for (const row of rows.slice(0, count)) {
+        row.value = Uint8Array.of(2);
+        buckets.write(row.key, row.value, () => (++oldReads > 0 ? Uint8Array.of(1) : undefined));
+      }
+      commit();
+      assert.deepEqual(
+        [oldReads, buckets.hasWork, [...stored.values()].some(Boolean)],
+        [reads, false, reads === count],
+      );
+      for (let transactions = 0; transactions < 32; transactions++) commit();
+      scan();
+      const wanted = new RangeDigest();
+      for (const { key, value } of rows) wanted.count(joinBytes(key, value), testHash);
+      assert.deepEqual([scans, [...stored.values()].map((one) => one?.digest)], [Number(reads < count), [wanted]]);
+    });
 
   it("divide as rows arrive, merge as they leave, and vanish with the last", () => {
     const store = storeWith(rowsOf(120).reverse());
