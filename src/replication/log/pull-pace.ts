@@ -33,8 +33,9 @@ export const heartbeatMs = 1000;
 export const relaxedHeartbeatMs = 3000;
 
 /** Applying a batch delays the node's requests, so a busier stream is pulled more often. */
-const targetBatchBytes = 64 * 1024;
-const recordOverheadBytes = 1024;
+const targetBatchBytes = 512 * 1024;
+/** Receiving and applying a message costs about as much as this many bytes of rows in it. */
+const recordOverheadBytes = 15 * 1024;
 /** Beyond this rate, records arrive together without any pause. */
 const minPauseMs = 10;
 const minBatchRecords = 2;

@@ -21,6 +21,12 @@ describe("the pace of pulls", () => {
     );
   });
 
+  it("batches large records too, up to a bound on their bytes", () => {
+    const pauseAt = (bytes: number): number => nextPull({ records: 10, bytes, spanMs: 200, pending: 0 }, false).pauseMs;
+    assert.equal(pauseAt(300_000), batchPeriodMs);
+    assert.ok(pauseAt(2_000_000) < batchPeriodMs / 4);
+  });
+
   it("leaves the slow heartbeats of an idle stream at its first record", () => {
     assert.equal(following(0, 2000).pull.maxRecords, 1);
     assert.ok(following(0, 2000).pull.heartbeatMs > following(1, 60_000).pull.heartbeatMs);
