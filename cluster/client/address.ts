@@ -5,7 +5,7 @@ import { tenantSubjects } from "../../src/api/tenant/credential.js";
 import { fail, ok, type Result } from "../../src/base/kernel/fault.js";
 import { isTenantUser } from "../../src/base/names/users.js";
 import { readCredentials } from "../runtime/credentials-file.js";
-import type { NatsAddress } from "../runtime/nats-address.js";
+import { isOnThisMachine, type NatsAddress } from "../runtime/nats-address.js";
 import { addressOfUrl } from "../runtime/nats-url.js";
 
 export interface ConnectOptions {
@@ -44,6 +44,7 @@ export async function addressOf(input: unknown): Promise<Result<NatsAddress>> {
   if (problem !== undefined) return fail("CONFIG", problem);
   const address = {
     servers: named.value.servers,
+    ...(areNeighbours(named.value.servers) && { isNearestFirst: true }),
     ...(tls === undefined ? {} : { tls }),
     inboxPrefix: inboxPrefix ?? inboxOf(user),
   };
@@ -56,6 +57,11 @@ export async function addressOf(input: unknown): Promise<Result<NatsAddress>> {
   const { client, ...own } = read.value.logins;
   const { user: name, pass: secret, inboxPrefix: inbox = inboxOf(name) } = client ?? own;
   return ok({ ...address, user: name, pass: secret, inboxPrefix: inboxPrefix ?? inbox });
+}
+
+/** The nodes of one machine all use the first of its servers. Through another, each message would pass two. */
+function areNeighbours(servers: readonly string[]): boolean {
+  return servers.length > 1 && servers.every(isOnThisMachine);
 }
 
 /** Checks the TLS files early, because the NATS library would only report that no server is reachable. */

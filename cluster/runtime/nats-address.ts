@@ -25,6 +25,12 @@ export interface NatsAddress {
   readonly inboxPrefix: string;
 }
 
+const loopbackIps = ["127.0.0.1", "::1"];
+
+export function isOnThisMachine(server: string): boolean {
+  return [...loopbackIps, "localhost"].includes(hostIn(server));
+}
+
 interface TlsOptions {
   readonly certFile?: string;
   readonly keyFile?: string;
@@ -54,7 +60,7 @@ function identityCheck(ips: readonly string[]): TlsOptions["checkServerIdentity"
   return (host, certificate) => {
     const problem = checkServerIdentity(host, certificate);
     if (problem === undefined || isIP(host) === 0) return problem;
-    const names = host === "127.0.0.1" || host === "::1" ? [...ips, "localhost"] : ips;
+    const names = loopbackIps.includes(host) ? [...ips, "localhost"] : ips;
     return names.some((name) => checkServerIdentity(name, certificate) === undefined) ? undefined : problem;
   };
 }
