@@ -137,7 +137,7 @@ async function specsOf(options: EngineOptions, common: Common): Promise<Result<S
   const first = await firstPort(options);
   if (!first.ok) return first;
   const count = options.servers;
-  const spare = await freePorts(count * 3);
+  const spare = await freePorts(count * 3, first.value);
   const at = (index: number): number => spare[index] ?? 0;
   const routePorts = Array.from({ length: count }, (_, i) => at(count * 2 + i));
   const routes = options.routeAdvertise ?? routePorts.map((port) => `${loopback}:${port}`);

@@ -19,12 +19,12 @@ export async function isLocalAddress(host: string): Promise<boolean> {
   return typeof (await listenOnce(0, host)) === "number";
 }
 
-/** Returns `count` distinct free ports. They are not reserved, so the caller must retry if one gets taken. */
-export async function freePorts(count: number): Promise<number[]> {
+/** Returns `count` distinct free ports other than `chosen`. They are not reserved, so retry if one gets taken. */
+export async function freePorts(count: number, chosen?: number): Promise<number[]> {
   const found = new Set<number>();
   for (let tries = 0; found.size < count && tries < count * 10; tries++) {
     const port = await listenOnce(0);
-    if (typeof port === "number") found.add(port);
+    if (typeof port === "number" && port !== chosen) found.add(port);
   }
   if (found.size < count) throw new Error("the system has no free TCP port on loopback");
   return [...found];
