@@ -199,6 +199,7 @@ export class Dispatcher {
     // The jitter keeps one sender from always being the first to return.
     const pauseMs = Math.max(windowTuning.pollMs, retryAfterMsOf(why)) * (1 + random.next() / 4);
     const window = this.ports.windows.of(call);
+    window?.noteServed();
     if (window?.delaysCalls === true) {
       window.pushBack(call, { fault: why, untilMs: nowMs + pauseMs, isForGroup });
       call.lastFault = why;
@@ -253,6 +254,7 @@ export class Dispatcher {
 
   private settle(call: Call, batch: SentBatch, result: OpResult, context: Context): Effects {
     if (result.op !== "fault" || result.fault.code !== "OVERLOADED") batch.queue.window?.accepted(call);
+    if (result.op !== "fault" || retryDecisionOf(result.fault).kind === "final") batch.queue.window?.noteServed();
     if (call.ended) return none;
     if (result.op !== "fault") {
       if (call.fragment === undefined) return none;

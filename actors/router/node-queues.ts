@@ -359,6 +359,7 @@ export class NodeQueues {
     queue.opsInFlight += load.length;
     queue.batchOps += (load.length - queue.batchOps) * newestWeight;
     queue.sentMs = context.nowMs;
+    queue.window?.noteSent(context.nowMs);
     const shed = this.ports.reports.take(
       queue.node,
       this.sendsGroups ? undefined : queue.table,

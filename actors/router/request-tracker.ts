@@ -113,6 +113,8 @@ export interface Caller extends Pick<PendingRequest, "user" | "group" | "trace" 
 
 export interface RequestTracker {
   hasRoom(user: string): boolean;
+  /** The share that is in use of whichever limit the user's requests would reach first. */
+  usedShare(user: string): number;
   admit(from: ReplyTo, caller: Caller, context: Context): Result<PendingRequest>;
   /** Sets the timeout. For a query, it includes the time spent in the admission queue. */
   setDeadline(pending: PendingRequest, grantedMs: number, context: Context): void;
@@ -217,6 +219,7 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
   return {
     hasRoom: (user) =>
       open.size < maxRequests && bytes + limits.requestBytes <= bufferBytes && (held.get(user) ?? 0) < maxInFlight,
+    usedShare: (user) => Math.max(open.size / maxRequests, bytes / bufferBytes, (held.get(user) ?? 0) / maxInFlight),
     admit(from, caller, context) {
       const reserve = maxRequests * reserveShare * caller.reserveAccess;
       if (open.size >= maxRequests + reserve) return overloaded("requests");

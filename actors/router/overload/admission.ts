@@ -4,11 +4,12 @@
 //   never starved.
 // - A query waits for as long as its deadline and the queue's bound allow. While its group is overloaded
 //   (`detector.ts`), flows with a backlog keep a short queue, and their excess is rejected on arrival.
+// - Queries for a stalled node get only some of the slots. The rest wait apart, so that others pass them.
 // - A query is shed as a whole and before it has any effect.
 
 import { credentialOf } from "../../../src/api/tenant/credential.js";
 import { limits } from "../../../src/base/config/limits.js";
-import { type Flow, isWithinShare } from "../../../src/base/flow/fair-queue.js";
+import { FairQueue, type Flow, isWithinShare } from "../../../src/base/flow/fair-queue.js";
 import { SendWindow } from "../../../src/base/flow/send-window.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import { type Effect, type Effects, none, type Request } from "../../../src/base/kernel/effect.js";
@@ -26,7 +27,7 @@ import { clusterTable, parseSubject, timeoutOf } from "../query-subject.js";
 import type { Arrival, RequestTracker } from "../request-tracker.js";
 import { retryAfterMsOf } from "../retry-decision.js";
 import { OverloadDetector } from "./detector.js";
-import type { NodeWindows } from "./node-windows.js";
+import type { NodeWindow, NodeWindows } from "./node-windows.js";
 import { isRateLimit, type Rejection, rejectionFor, rejections, type ShedCause } from "./rejections.js";
 import type { ShedReports } from "./shed-reports.js";
 import { type Target, type TargetSources, targetsOf } from "./targets.js";
@@ -71,6 +72,8 @@ interface EarlyCounts extends Flow {
 /** See `PendingRequest` for why this is a class. */
 class Query implements Arrival, Flow {
   readonly group: string;
+  /** While it is set aside, the stalled window that it waits for. */
+  awaited: NodeWindow | undefined;
 
   constructor(
     private readonly admission: Admission,
@@ -104,6 +107,7 @@ export class Admission implements EarlyShedding {
   /** The time of the router's current step. */
   nowMs = 0;
   private readonly window: SendWindow<Query>;
+  private readonly stalled = new FairQueue<Query>();
   private queuedBytes = 0;
   private readonly groups = new Map<string, Group>();
   private readonly tenantTables = new TenantTables();
@@ -111,6 +115,8 @@ export class Admission implements EarlyShedding {
   private budget = this.startsPerTurn;
   private isResumeArmed = false;
   private isSweepArmed = false;
+  /** The view has changed since the last sweep, so the queries that were set aside may have other nodes. */
+  private isViewNew = false;
   private earliestStartByMs = Number.POSITIVE_INFINITY;
   /** When queries last waited for replies from nodes rather than for this process. */
   private blockedMs = Number.NEGATIVE_INFINITY;
@@ -126,7 +132,7 @@ export class Admission implements EarlyShedding {
   }
 
   get queued(): number {
-    return this.window.waiting.length;
+    return this.window.waiting.length + this.stalled.length;
   }
 
   accept(request: Request, context: Context): Effects {
@@ -142,8 +148,10 @@ export class Admission implements EarlyShedding {
     detector.arrived(timeoutMs, nowMs);
     if (detector.isOverloaded(nowMs)) this.overloadedMs = nowMs;
     if (group.early.size > 0) this.reportSample(query, context);
+    if (this.meetsStall(query, context)) return this.setAside(query, context);
     if (this.budget > 0 && this.window.tryEnter(query, nowMs)) return this.start(query, context);
-    const rejection = this.isQueueFull(query) ? this.shed(query, context) : this.shedForNode(query, context);
+    const isFull = this.isQueueFull(query, this.window.waiting);
+    const rejection = isFull ? this.shed(query, context) : this.shedForNode(query, context);
     if (rejection === undefined) this.enqueue(query, false);
     return rejection ?? none;
   }
@@ -181,11 +189,12 @@ export class Admission implements EarlyShedding {
 
   viewChanged(): void {
     this.tenantTables.update(this.ports.locations.views());
+    this.isViewNew = true;
   }
 
   /** Call when the event loop has turned. */
   renewBudget(): void {
-    if (this.queued === 0) this.budget = this.startsPerTurn;
+    if (this.window.waiting.length === 0) this.budget = this.startsPerTurn;
   }
 
   /** Starts the queued queries of one turn. */
@@ -197,14 +206,24 @@ export class Admission implements EarlyShedding {
       const query = this.window.next(context.nowMs);
       if (query === undefined) break;
       this.countBytes(query, -1);
-      for (const effect of this.start(query, context, hasWaitedTooLong(query, context.nowMs))) effects.push(effect);
+      const isLate = hasWaitedTooLong(query, context.nowMs);
+      if (!isLate && this.meetsStall(query, context)) {
+        this.budget -= tuning.rejectionCost;
+        this.window.release(query);
+        effects.push(...this.setAside(query, context));
+      } else for (const effect of this.start(query, context, isLate)) effects.push(effect);
     }
     return effects;
   }
 
-  /** Rejects the queued queries that can no longer meet their deadlines. */
+  /** Queues the queries whose stall has ended, and rejects those that can no longer meet their deadlines. */
   sweep(context: Context): Effects {
     this.isSweepArmed = false;
+    const { nowMs } = context;
+    const isFree = (query: Query): boolean =>
+      this.isViewNew ? !this.meetsStall(query, context) : !this.isCrowded(query) || !query.awaited?.isStalled(nowMs);
+    for (const query of this.stalled.extract(isFree)) this.window.wait(query, false, nowMs);
+    this.isViewNew = false;
     if (context.nowMs < this.earliestStartByMs) return none;
     this.earliestStartByMs = Number.POSITIVE_INFINITY;
     const expired = this.extract(({ startByMs }) => {
@@ -252,8 +271,31 @@ export class Admission implements EarlyShedding {
     return rejection ?? this.ports.start(query.request, context, query);
   }
 
+  private isCrowded({ request }: Query): boolean {
+    return this.ports.tracker.usedShare(request.user) >= tuning.stalledShare;
+  }
+
+  private meetsStall(query: Query, context: Context): boolean {
+    const { windows } = this.ports;
+    if (!this.isCrowded(query) || !windows.isAnyStalled(context.nowMs)) return false;
+    [query.awaited] = this.targetsOf(query, context).flatMap((one) => windows.stalledWindow(one, context.nowMs) ?? []);
+    return query.awaited !== undefined;
+  }
+
+  private setAside(query: Query, context: Context): Effects {
+    this.blockedMs = context.nowMs;
+    if (this.isQueueFull(query, this.stalled)) return this.shed(query, context);
+    this.stalled.push(query);
+    this.noteQueued(query);
+    return none;
+  }
+
   private enqueue(query: Query, isRetry: boolean): void {
     this.window.wait(query, isRetry, this.nowMs);
+    this.noteQueued(query);
+  }
+
+  private noteQueued(query: Query): void {
     this.countBytes(query, 1);
     this.earliestStartByMs = Math.min(this.earliestStartByMs, query.startByMs);
   }
@@ -264,13 +306,12 @@ export class Admission implements EarlyShedding {
   }
 
   private extract(matches: (query: Query) => boolean): Query[] {
-    const queries = this.window.waiting.extract(matches);
+    const queries = [...this.window.waiting.extract(matches), ...this.stalled.extract(matches)];
     for (const query of queries) this.countBytes(query, -1);
     return queries;
   }
 
-  private isQueueFull(query: Query): boolean {
-    const { waiting } = this.window;
+  private isQueueFull(query: Query, waiting: FairQueue<Query>): boolean {
     const { detector, owner, request, timeoutMs } = query;
     const flowBytes = Math.min(owner.queuedBytes, waiting.lengthOf(query) * (request.sizeBytes ?? 0));
     return (

@@ -3,6 +3,7 @@
 // - Commits, aborts and watches have no window. Prepares are counted but never delayed, because their transaction may
 //   already hold locks on other nodes.
 // - Operations for primaries that have not opened yet have windows of their own, which cause no shedding.
+// - A window is stalled while its operations are sent but none is served, as when its node or their log is lost.
 
 import { limits } from "../../../src/base/config/limits.js";
 import { ConcurrencyLimit, type LimitRange } from "../../../src/base/flow/concurrency-limit.js";
@@ -10,6 +11,7 @@ import type { Flow } from "../../../src/base/flow/fair-queue.js";
 import { SendWindow } from "../../../src/base/flow/send-window.js";
 import type { NodeId } from "../../../src/base/names/subjects.js";
 import type { Call, Operation } from "../call.js";
+import type { Target } from "./targets.js";
 import { admissionTuning, windowKinds, windowTuning } from "./tuning.js";
 
 type WindowKind = keyof typeof windowKinds;
@@ -21,6 +23,9 @@ export class NodeWindow extends SendWindow<Call> {
   private readonly limit: ConcurrencyLimit;
   /** When a reply last showed a backlog at the node. The limit's own latency lags by a round, which may be a second. */
   private slowReplyMs = Number.NEGATIVE_INFINITY;
+  private sentMs = Number.NEGATIVE_INFINITY;
+  /** When the first message was sent after the last one that was served. */
+  private unservedSinceMs: number | undefined;
 
   constructor(kind: WindowKind) {
     const size = (bound: keyof LimitRange): number => Math.ceil(windowKinds[kind][bound] * limits.routerRequests);
@@ -39,6 +44,22 @@ export class NodeWindow extends SendWindow<Call> {
       return false;
     }
     return true;
+  }
+
+  noteSent(nowMs: number): void {
+    if (this.unservedSinceMs === undefined || nowMs - this.sentMs > windowTuning.maxRetryGapMs)
+      this.unservedSinceMs = nowMs;
+    this.sentMs = nowMs;
+  }
+
+  /** The node has executed an operation, or pushed it back. */
+  noteServed(): void {
+    this.unservedSinceMs = undefined;
+  }
+
+  isStalled(nowMs: number): boolean {
+    const { stallMs, maxRetryGapMs } = windowTuning;
+    return nowMs - (this.unservedSinceMs ?? nowMs) >= stallMs && nowMs - this.sentMs <= maxRetryGapMs;
   }
 
   /** Records the reply to a message of `count` operations, or its timeout. Call before releasing them. */
@@ -94,6 +115,18 @@ export class NodeWindows {
 
   isAnyFull(flow: Flow): boolean {
     for (const node of this.nodes.keys()) if (this.fullWindow(node, flow) !== undefined) return true;
+    return false;
+  }
+
+  stalledWindow({ node, primary }: Target, nowMs: number): NodeWindow | undefined {
+    const window = primary && (primary.isOpening ? this.opening : this.nodes).get(node)?.get(primary.access);
+    return window?.isStalled(nowMs) ? window : undefined;
+  }
+
+  isAnyStalled(nowMs: number): boolean {
+    for (const byNode of [this.nodes, this.opening])
+      for (const byKind of byNode.values())
+        if (byKind.get("read")?.isStalled(nowMs) || byKind.get("write")?.isStalled(nowMs)) return true;
     return false;
   }
 

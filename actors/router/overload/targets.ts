@@ -19,6 +19,8 @@ export interface Target {
   readonly kind: number;
   /** The number of operations that this target stands for. */
   readonly count: number;
+  /** Absent if any replica will do. */
+  readonly primary?: { readonly access: "read" | "write"; readonly isOpening: boolean };
 }
 
 const kinds: ReadonlyMap<unknown, number> = new Map([
@@ -27,6 +29,7 @@ const kinds: ReadonlyMap<unknown, number> = new Map([
   ["check", loadKinds.indexOf("get")],
   ["change", loadKinds.indexOf("update")],
 ]);
+const reads: ReadonlySet<unknown> = new Set(["get", "getMany", "scan", "aggregate"]);
 /** Longer lists of keys or steps are sampled. */
 const maxSamples = 8;
 
@@ -72,8 +75,10 @@ function locate(
   if (table === undefined || kind === undefined) return [];
   const anyReplica = body.level === "any" || body.level === "bounded";
   const targetAt = (fragment: FragmentView): Target => {
-    const node = anyReplica ? locations.readerOf(table, fragment, random) : fragment.primary;
-    return { node, table: name, fragment: fragment.id, kind, count };
+    const target = { node: fragment.primary, table: name, fragment: fragment.id, kind, count };
+    if (anyReplica) return { ...target, node: locations.readerOf(table, fragment, random) };
+    const isOpening = fragment.activatedEpoch !== fragment.epoch;
+    return Object.assign(target, { primary: { access: reads.has(op) ? "read" : "write", isOpening } } as const);
   };
   if (op !== "scan" && op !== "aggregate") {
     const position = positionAt({ table: table.def, hash }, body.key);

@@ -33,6 +33,8 @@ export const admissionTuning = {
   /** A flow with fewer queued queries may wait longer, so that its bursts are not cut while many others flood. */
   smallBurst: { queries: 32, waitFactor: 4 },
   sweepIntervalMs: 200,
+  /** Queries for a stalled node start only while less than this share of the slots and buffers is in use. */
+  stalledShare: 1 / 2,
   /** A request that has waited is not started or sent with less time than this left. */
   executionReserveMs: 100,
   /** At least one in so many requests bypasses early shedding, as a sample of the others. */
@@ -79,6 +81,10 @@ export const windowTuning = {
   slotsPerHeavyCall: 1.6,
   /** Under overload, the share of the router's requests that one flow may have waiting in one window. */
   maxWaitingShare: 1 / 8,
+  /** A window is stalled once nothing has been served for this long... */
+  stallMs: 250,
+  /** ...unless nothing has been sent for longer than a timeout and its backoff. */
+  maxRetryGapMs: 2500,
   /** How often throttled flows are checked. This is also their shortest pause. */
   pollMs: 10,
 } as const;

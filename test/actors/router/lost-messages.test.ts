@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { type RouterStop, routerActorId } from "../../../actors/router.js";
 import { createClient } from "../../../cluster/client/client.js";
+import { limits } from "../../../src/base/config/limits.js";
 import { streams, subjects } from "../../../src/base/names/subjects.js";
+import type { OpResult } from "../../../src/data/query/exec.js";
 import { Sessions } from "../../sim/combined/sessions.js";
 import { VirtualTime } from "../../sim/combined/virtual-time.js";
-import { execOf, hash, nodes, ScriptedWorld } from "./scripted-world.js";
+import { type Ask, execOf, hash, nodes, ScriptedWorld } from "./scripted-world.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 describe("a scan on a node that fails", () => {
@@ -107,5 +110,52 @@ describe("requests while a node fails", () => {
       const ops = world.asks.flatMap((ask) => execOf(ask).parts).filter(({ fragment }) => fragment === first);
       assert.ok(ops.flatMap((part) => part.ops).length < 1200, "the window of the opening primary is full");
     });
+
+    for (const loss of ["is silent", "has a successor that cannot open"])
+      it(`${op}: under heavy load, does not wait behind those for a primary that ${loss}`, () => {
+        const { world, first, handOver, down, send } = cluster();
+        const served = (): OpResult => (op === "get" ? { op, row: undefined } : { op: "write", versions: [1] });
+        const isLive = (ask: Ask): boolean => execOf(ask).parts.every(({ fragment }) => fragment !== first);
+        if (loss !== "is silent") world.append(down, handOver);
+        const lost: number[] = [];
+        for (let tick = 0; tick < 40; tick++) {
+          for (let count = 0; count < 200; count++) lost.push(send(op, "a"));
+          const live = send(op, "k");
+          world.pass(50);
+          for (const ask of world.asks.filter(isLive)) world.serve(ask, served);
+          assert.ok(world.answered(live), `after ${lost.length} requests`);
+        }
+        assert.ok(lost.length > limits.routerRequests && !lost.some((id) => world.answered(id)));
+        if (loss === "is silent") world.append(down, handOver);
+        world.append({ kind: "fragmentsActivated", activations: [{ fragment: first, epoch: 2, lsn: 2 }] });
+        for (let tick = 0; tick < 40; tick++) {
+          world.pass(25);
+          world.serveAll(served);
+        }
+        assert.deepEqual(
+          lost.filter((id) => "fault" in world.body(id)),
+          [],
+        );
+      });
   }
+
+  it("rejects those that were set aside at their deadline, and when the router stops", () => {
+    const { world, send } = cluster();
+    const flood = (): number[] =>
+      Array.from({ length: 20 }).flatMap(() => {
+        world.pass(50);
+        return Array.from({ length: 200 }, () => send("get", "a"));
+      });
+    const early = flood();
+    for (let ms = 0; ms < limits.defaultDeadlineMs; ms += 500) {
+      for (const ask of world.asks) world.answer(ask, { kind: "timeout" });
+      world.pass(500);
+    }
+    for (const id of early) assert.match(world.fault(id).code, /^(OVERLOADED|DEADLINE_EXCEEDED)$/);
+    const late = flood();
+    const stop: RouterStop = { kind: "stop", leave: false, withinMs: 0 };
+    world.kernel.deliver(routerActorId, stop);
+    world.settle();
+    for (const id of late) assert.equal(world.fault(id).code, "UNAVAILABLE");
+  });
 });

@@ -16,7 +16,7 @@ class BusyRouter {
   private readonly running: (Arrival | undefined)[] = [];
   private readonly admission = new Admission(admissionPolicies.core, {
     config: { reach: "core" },
-    tracker: { hasRoom: () => true },
+    tracker: { hasRoom: () => true, usedShare: () => 0 },
     windows: { isAnyFull: () => false },
     reports: { add: () => undefined, isRateLimited: () => false },
     locations: {
