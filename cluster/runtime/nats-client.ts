@@ -90,7 +90,8 @@ class CheckedProtocol extends ProtocolHandler {
   override sendCommand(command: string | Uint8Array, ...payloads: Uint8Array[]): void {
     this.watch.sent();
     const { direct } = this;
-    if (direct === undefined) return super.sendCommand(command, ...payloads);
+    // The library keeps the payloads until it writes them.
+    if (direct === undefined) return super.sendCommand(command, Buffer.concat(payloads));
     if (direct.size() === 0) void Promise.resolve().then(() => this.write(direct));
     direct.fill(command);
     for (const payload of payloads) direct.fill(payload);

@@ -18,7 +18,7 @@ export interface Transport {
   readonly inboxPrefix: string;
   /** Members of one `queue` share the messages. Exceptions from `take` go to `boundary`. */
   subscribe(subject: string, take: (msg: Msg) => void, queue?: string): Subscription;
-  /** Throws if the message is too large or the transport has closed. */
+  /** The payload may be overwritten afterwards. Throws if the message is too large or the transport has closed. */
   publish(subject: string, payload?: Uint8Array, reply?: string, headers?: HeaderLines): void;
   /** The largest payload that leaves room for headers within the server's limit. */
   maxBodyBytes(): number;

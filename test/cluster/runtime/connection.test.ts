@@ -47,6 +47,23 @@ describe("NATS connection", () => {
     for (const { message } of [wrong, missing]) assert.doesNotMatch(message, /guessed/);
   });
 
+  for (const direct of ["on", "off"])
+    it(`sends a payload that is overwritten afterwards, with FORESHARD_DIRECT_SOCKET=${direct}`, async () => {
+      process.env.FORESHARD_DIRECT_SOCKET = direct;
+      const address = { servers: engine.coreServers, ...engine.credentials.core };
+      const opened = openConnection({ address, name: "test", waitOnFirstConnect: false });
+      const connection = unwrap(await opened.finally(() => delete process.env.FORESHARD_DIRECT_SOCKET));
+      try {
+        const [subject, payload, received] = [`${connection.inboxPrefix}.echo`, Buffer.alloc(1), [] as unknown[]];
+        connection.subscribe(subject, ({ data }) => received.push(data[0]));
+        for (const byte of [1, 2, 3]) connection.publish(subject, payload.fill(byte));
+        await connection.nats.flush();
+        assert.deepEqual(received, [1, 2, 3]);
+      } finally {
+        await connection.close();
+      }
+    });
+
   it("reports only the third rejection, because a configuration reload rejects valid logins", async () => {
     const openAfter = async (rejections: number) => {
       const relay = await relayAfter(bench, engine.coreServers[0] ?? "", ...Array(rejections).fill(rejectLogin));
