@@ -68,7 +68,12 @@ const rate = /(\d+)\/s/;
 const firstMs = /([\d.]+ ms)/;
 const medianTime = /(?:median )?([\d.]+ s|never)/;
 const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
-const stores: Readonly<Record<string, string>> = { foreshard: "Foreshard", postgres: "PostgreSQL", mongodb: "MongoDB" };
+const stores: Readonly<Record<string, string>> = {
+  foreshard: "Foreshard",
+  postgres: "PostgreSQL",
+  mongodb: "MongoDB",
+  kv: "JetStream bucket",
+};
 
 function peers(saved: unknown): Published {
   const { settings, systems } = resultsSchema.parse(saved);
