@@ -2,6 +2,7 @@
 // - A job works in slices, one in a step, so that requests run in between.
 // - A slice starts once its rows are cached, and a job has at most one timer.
 
+import { type Bytes, byteText } from "../../../src/base/kernel/bytes.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import { type Effects, none } from "../../../src/base/kernel/effect.js";
 import type { ReadPlan } from "../../../src/data/fragment/store.js";
@@ -19,6 +20,8 @@ export interface BackgroundJob<State> {
   readonly mayAdvance?: true;
   /** Asked when the timer fires: how much longer the slice must wait, or undefined to give up the turn. */
   waitMs?(state: State): number | undefined;
+  /** Where the next slice begins, if other work can change that. */
+  cursor?(state: State): Bytes | undefined;
   /** The reads of the next slice. */
   plan(state: State): ReadPlan;
   run(state: State, context: Context): Effects;
@@ -60,11 +63,16 @@ export function runJob<State extends Shard>(state: State, job: BackgroundJob<Sta
     return none;
   }
   if (waitMs > 0) return [wake(job.name, waitMs)];
-  const { range } = state.replica;
+  const [{ range }, cursor] = [state.replica, cursorOf(state, job)];
   return afterLoad(state, job.plan(state), inBackground, context, (now) => {
-    // A merge during the load can add a whole slice of rows.
-    if (state.replica.range !== range) return runJob(state, job, now);
+    // After a merge or with another cursor, the whole slice may be uncached.
+    if (state.replica.range !== range || cursorOf(state, job) !== cursor) return runJob(state, job, now);
     reschedule(state, job.name);
     return job.run(state, now);
   });
+}
+
+function cursorOf<State>(state: State, job: BackgroundJob<State>): string | undefined {
+  const cursor = job.cursor?.(state);
+  return cursor && byteText(cursor);
 }

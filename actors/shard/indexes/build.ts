@@ -151,6 +151,7 @@ export const indexingJob: BackgroundJob<WithIndexes> = {
     return Math.max(1, state.wiring.indexes.nextSliceAtMs - state.stepAtMs);
   },
   waitMs: waitForTurn,
+  cursor: (state) => (state.replica.indexes.some(isUnfinished) ? firstUnindexed(state) : undefined),
   plan(state) {
     const indexes = indexesOf(state);
     if (indexes === undefined) return [];

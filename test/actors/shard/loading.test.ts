@@ -205,6 +205,21 @@ describe("shard: uncached data", () => {
     assertIndexed(n1);
   });
 
+  it("loads the first rows again for an index that is added while a later slice is being loaded", () => {
+    start(600);
+    n1.index(byN);
+    n1.assign(1, "n1", []);
+    n1.pass(10);
+    n1.load();
+    n1.pass(10);
+    assert.equal(n1.loads.length, 1);
+    n1.store.evict();
+    n1.index(byN, { ...byN, id: 2, name: "again" });
+    n1.assign(1, "n1", []);
+    for (; n1.loads.length > 0; n1.pass(10)) n1.load();
+    assertIndexed(n1);
+  });
+
   it("loads the rows of several records at once on a follower, and applies them in order", () => {
     start(3, byN);
     n1.store.cache = undefined;
