@@ -436,7 +436,6 @@ export const published: ReadonlyMap<string, (saved: unknown) => Published> = new
   ["overload.json", recorded(overload)],
   ["traffic.json", recorded(traffic)],
   ["resize.json", recorded(resize)],
-  ["resize-sizes.json", recorded(resize)],
   ["recovery.json", recorded(recovery)],
   ["availability.json", recorded(availability)],
   ["hosts.json", recorded(hosts)],
