@@ -52,11 +52,12 @@ export function refuseBeyondRates(state: NodeState, id: number, job: Job, nowMs:
 
 /**
  * A transaction counts once, at its primary lock: if every participant needed a token at the same moment, a large one
- * would never pass. `isIndex`: the table stores a unique index.
+ * would never pass. Nor would one whose range checks were throttled beyond its reservation, so these count only once.
+ * `isIndex`: the table stores a unique index.
  */
 function chargeOf(op: Op, isIndex: boolean): Charge {
   const isAwayFromHome = op.op === "write" && op.phase?.kind === "prepare" && op.phase.others === undefined;
-  return isIndex || isAwayFromHome ? "part" : "operation";
+  return isIndex || isAwayFromHome || (op.op === "scan" && op.isPart) ? "part" : "operation";
 }
 
 function charge(

@@ -278,10 +278,11 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
       return body.ok ? route(pending, subject, body.value, context) : tracker.reject(pending, body.fault);
     },
     startSubrequest(subrequest, context) {
-      const { parent, table, op, body, isOnly } = subrequest;
+      const { parent, table, op, body, isOnly, chargedScans } = subrequest;
       const from = subrequests.addressOf(subrequest);
       const admitted = tracker.admit(from, { ...parent, arrival: undefined, reserveAccess: isOnly ? 0.5 : 0 }, context);
       if (!admitted.ok) return [{ kind: "reply", to: from, body: { fault: admitted.fault } }];
+      if (chargedScans !== undefined) admitted.value.chargedScans = chargedScans;
       return onTable(admitted.value, table, op, body, context);
     },
     viewChanged: (context) => (waiting.length === 0 ? none : checkWaiting(context)),

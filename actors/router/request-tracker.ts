@@ -63,6 +63,8 @@ export class PendingRequest {
   isRechecked = false;
   /** The request has begun a write, so it must not be started again. */
   hasWritten = false;
+  /** How many more of its scans of a fragment count towards rates. */
+  chargedScans = Number.POSITIVE_INFINITY;
   /** Most requests make a single call, which needs no list. */
   private firstCall: Call | undefined;
   private laterCalls: Call[] | undefined;
@@ -79,6 +81,11 @@ export class PendingRequest {
     this.user = caller.user;
     this.isTenant = isTenantUser(caller.user);
     this.trace = caller.trace;
+  }
+
+  /** Counts a scan of a fragment, and returns its `isPart`. */
+  countScan(): true | undefined {
+    return this.chargedScans-- > 0 ? undefined : true;
   }
 
   addCall(call: Call): void {

@@ -13,6 +13,8 @@ export interface Subrequest {
   readonly body: Fields;
   /** The parent has no other subrequest, so this one may use reserved slots. Parents could occupy all the others. */
   readonly isOnly: boolean;
+  /** How many of its scans of a fragment count towards rates. Default: all. */
+  readonly chargedScans?: number | undefined;
   /** Called once, with the reply or `{fault}`, and never before the caller has returned. */
   done(reply: Fields, context: Context): Effects;
 }

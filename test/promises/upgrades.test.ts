@@ -33,6 +33,7 @@ describe("the manual on upgrades", () => {
       splittableIndexes: "`splittable`",
       convertedStores: "to RocksDB",
       clientFiles: "imports that work with files",
+      scanParts: "range checks of a transaction",
     };
     const features = Object.entries(featureVersions).flatMap(([name, version]) => (version === 5 ? name : []));
     assert.deepEqual(Object.keys(words).sort(), features.sort());

@@ -92,9 +92,23 @@ function read(scan: Scan, part: Part, context: Context): Effects {
   const { reverse, limit, filter, fields, explain } = query;
   const budget: Budget =
     mayTakeSteps(scan) && !part.budget.isProbe ? { ...part.budget, isResumable: true } : part.budget;
+  const isPart = pending.countScan();
   const opFor = (fragment: FragmentView): ScanOp => {
     const { from, to } = intersect(part.range, fragment) ?? part.range;
-    return { op: "scan", from, to, reverse, limit, filter, fields, read: query.read, order, explain, ...budget };
+    return {
+      op: "scan",
+      from,
+      to,
+      reverse,
+      limit,
+      filter,
+      fields,
+      read: query.read,
+      order,
+      explain,
+      isPart,
+      ...budget,
+    };
   };
   return send(
     services,

@@ -174,6 +174,7 @@ function prefetchCount({ query, parts }: Scan, first: number, rows: number): num
 function read(scan: Scan, part: Part, left: PageBudget, context: Context): Effects {
   const { services, pending, table, query } = scan;
   part.isReading = true;
+  const isPart = pending.countScan();
   return send(
     services,
     pending,
@@ -194,6 +195,7 @@ function read(scan: Scan, part: Part, left: PageBudget, context: Context): Effec
         fields: query.fields,
         read: query.read,
         ...((query.explain || countsRows(scan)) && { explain: true }),
+        ...(isPart && { isPart }),
       }),
       done: (outcome, at) => onRead(scan, part, outcome, at),
     },

@@ -6,6 +6,7 @@
 //   5. The coordinator proposes the commit. Recovery cannot repeat step 4, so it aborts the attempt if it comes first.
 
 import { limits } from "../../../src/base/config/limits.js";
+import { supports } from "../../../src/base/config/versions.js";
 import { byteText, sameBytes } from "../../../src/base/kernel/bytes.js";
 import type { Context } from "../../../src/base/kernel/context.js";
 import { type Effect, type Effects, none } from "../../../src/base/kernel/effect.js";
@@ -55,14 +56,17 @@ export class RangeChecks {
   /** Steps 1 and 2. The fault is CONFLICT if a range has other rows. */
   verify(then: Callback<Fault | undefined>, context: Context): Effects {
     const { request, ranges, coordinator } = this;
-    request.pending.waitingFor = `other transactions use a range of table ${ranges[0]?.table.def.name}`;
-    const compareAll = (now: Context): Effects =>
-      mapConcurrently<TableRange<Located>, Fault | undefined>(
+    const name = ranges[0]?.table.def.name;
+    request.pending.waitingFor = `other transactions use a range of table ${name}`;
+    const compareAll = (now: Context): Effects => {
+      request.pending.waitingFor = `a range of table ${name} was still being scanned`;
+      return mapConcurrently<TableRange<Located>, Fault | undefined>(
         ranges,
         (range, done, later) => this.compare(range, done, later),
         (faults, later) => then(faults.find(Boolean), later),
         now,
       );
+    };
     this.turn = (now) => {
       // Rivals that expect the same rows all fail once one of them commits, so they need not wait for each other.
       const wanted = ranges.map(({ table, check: { range } }) => ({ table, range, isExclusive: false }));
@@ -95,6 +99,7 @@ export class RangeChecks {
         table,
         body,
         isOnly: range === this.ranges[0],
+        chargedScans: this.chargedScans(range === this.ranges[0] && seen === 0),
         timeoutMs: scanTimeoutMs,
       };
       return scanPage(this.coordinator, scan, now, (page, later) => {
@@ -111,6 +116,12 @@ export class RangeChecks {
       });
     };
     return wanted === 0 ? done(undefined, context) : readFrom(check.scan.cursor, 0, context);
+  }
+
+  /** An attempt pays for one scan. If it paid for all, a rate quota could delay every attempt beyond its reservation. */
+  private chargedScans(isFirstPage: boolean): number | undefined {
+    const views = this.coordinator.services.locations.views();
+    return views.every((view) => supports(view, "scanParts")) ? Number(isFirstPage) : undefined;
   }
 
   private noteExpiry(rows: readonly ScannedRow[]): void {

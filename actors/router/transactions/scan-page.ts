@@ -14,7 +14,7 @@ import type { Located, Locations } from "../locations.js";
 import type { PendingRequest } from "../request-tracker.js";
 import type { Row } from "../rows.js";
 import type { Services } from "../services.js";
-import type { StartSubrequest } from "../subrequests.js";
+import type { StartSubrequest, Subrequest } from "../subrequests.js";
 import { narrowToTenant } from "../tenant-requests.js";
 import type { Callback } from "./read-rows.js";
 
@@ -26,12 +26,10 @@ export interface Scanner {
   readonly startSubrequest: StartSubrequest;
 }
 
-export interface PageRequest {
+export interface PageRequest extends Pick<Subrequest, "isOnly" | "chargedScans"> {
   readonly pending: PendingRequest;
   readonly table: Located;
   readonly body: Fields;
-  /** See `Subrequest`. */
-  readonly isOnly: boolean;
   /** Default: until the request's deadline. */
   readonly timeoutMs?: number;
   /** A slow search may end the page early, even without rows. */
@@ -51,7 +49,7 @@ export interface ScannedPage {
 /** `then` is not called once the request has finished. */
 export function scanPage(
   { services, startSubrequest }: Scanner,
-  { pending, table: { def }, body, isOnly, timeoutMs = Infinity, mayBeShort = false }: PageRequest,
+  { pending, table: { def }, body, isOnly, chargedScans, timeoutMs = Infinity, mayBeShort = false }: PageRequest,
   context: Context,
   then: Callback<Result<ScannedPage>>,
 ): Effects {
@@ -68,7 +66,7 @@ export function scanPage(
   const done = (reply: Fields, later: Context): Effects => (pending.finished ? none : then(pageIn(reply), later));
   // Transactions infer the range that a page covers from its last row.
   const scan = { ...body, deadlineMs, partial: mayBeShort };
-  const subrequest = { parent: pending, table: def.name, op: "scan", body: scan, isOnly, done };
+  const subrequest = { parent: pending, table: def.name, op: "scan", body: scan, isOnly, chargedScans, done };
   return startSubrequest(subrequest, context);
 }
 

@@ -8,17 +8,19 @@ import { decodePlace, encodePlace } from "../../data/query/order.js";
 import { parsePath, pathText } from "../../data/query/path.js";
 import type { Order, OrderField } from "../../data/query/query.js";
 
-type Options = Pick<ScanOp, "order" | "maxEntries" | "isProbe" | "explain" | "isResumable">;
+type Options = Pick<ScanOp, "order" | "maxEntries" | "isProbe" | "explain" | "isResumable" | "isPart">;
 type Extras = Pick<ScanResult, "frontier" | "walked" | "examined">;
 
-export function encodeScanOptions({ order, maxEntries, isProbe, explain, isResumable }: Options): readonly unknown[] {
-  if (order === undefined) return explain ? [{ explain }] : [];
+export function encodeScanOptions(options: Options): readonly unknown[] {
+  const { order, maxEntries, isProbe, explain, isResumable, isPart } = options;
+  const common = { ...(explain && { explain }), ...(isPart && { isPart }) };
+  if (order === undefined) return explain || isPart ? [common] : [];
   return [
     {
       order: encodeOrder(order),
       ...(maxEntries !== undefined && { maxEntries }),
       ...(isProbe && { isProbe }),
-      ...(explain && { explain }),
+      ...common,
       ...(isResumable && { isResumable }),
     },
   ];
@@ -27,7 +29,7 @@ export function encodeScanOptions({ order, maxEntries, isProbe, explain, isResum
 export function decodeScanOptions(given: unknown): Options | undefined {
   if (given === undefined) return {};
   if (!isFields(given)) return undefined;
-  const { order: givenOrder, maxEntries, isProbe, explain, isResumable, ...unknown } = given;
+  const { order: givenOrder, maxEntries, isProbe, explain, isResumable, isPart, ...unknown } = given;
   const order = decodeOrder(givenOrder);
   if (Object.keys(unknown).length > 0 || (givenOrder !== undefined && order === undefined)) return undefined;
   if (maxEntries !== undefined && !isCount(maxEntries)) return undefined;
@@ -37,6 +39,7 @@ export function decodeScanOptions(given: unknown): Options | undefined {
     ...(isProbe === true && { isProbe }),
     ...(explain === true && { explain }),
     ...(isResumable === true && { isResumable }),
+    ...(isPart === true && { isPart }),
   };
 }
 

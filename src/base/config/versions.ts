@@ -49,6 +49,8 @@ export const featureVersions = {
   convertedStores: 5,
   /** Backups take the files of replicas, and restores and imports load files. */
   clientFiles: 5,
+  /** The scans that check a transaction's ranges count as one operation towards rates. */
+  scanParts: 5,
 } as const;
 export type Feature = keyof typeof featureVersions;
 

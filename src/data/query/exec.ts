@@ -41,6 +41,8 @@ export type Op =
       readonly explain?: true | undefined;
       /** With `order`: a slow search may reply with the rows found so far and `next`. In key order, it always may. */
       readonly isResumable?: true;
+      /** Belongs to an operation that is charged to the rates elsewhere. */
+      readonly isPart?: true | undefined;
     }
   | {
       readonly op: "aggregate";

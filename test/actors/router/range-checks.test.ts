@@ -185,6 +185,53 @@ describe("range conditions and reservations", () => {
       assert.match(String(fieldsOf(cluster.ok(table, "preview", { ops, key: "a" }).error).message), message);
     });
 
+  it("does not blame other transactions if the deadline passes during a scan", () => {
+    const body = { ...scanAndWrite(), deadlineMs: 500 };
+    cluster.scansToLose = Number.POSITIVE_INFINITY;
+    const reply = transact(body);
+    cluster.pass(400);
+    // The request then times out together with its scan, instead of after it.
+    for (const seat of cluster.world.seatsOf("router")) seat.host?.pause(200);
+    const why = faultIn(reply());
+    cluster.scansToLose = 0;
+    assert.match(why?.message ?? "", /still being scanned/);
+  });
+
+  describe("under a rate quota", () => {
+    /** Returns the scan of a new tenant with a row in each of 12 fragments, and the condition that it is unchanged. */
+    function throttledTenant(order: Fields): { readonly name: string; readonly check: Fields } {
+      const name = `${table}-tenants`;
+      const keys = Array.from({ length: 12 }, (_, at) => `${table}/${100 + at}`);
+      cluster.ok("_cluster", "createTable", { name, partitioning: "range", tenantKey: "prefix:/", splitAt: keys });
+      for (const key of keys) cluster.ok(name, "put", { key, doc: { n: 1 } });
+      const scan = { filter: { $tenant: table }, ...order };
+      const { rows } = cluster.ok(name, "scan", scan);
+      cluster.ok("_cluster", "setQuota", { group: `tenant:${table}`, perSecond: 2 });
+      cluster.pass(3000);
+      return { name, check: { table: name, op: "checkRange", ...scan, rows } };
+    }
+
+    for (const order of [{}, { orderBy: { field: "n" } }])
+      it(`commits although the rate allows fewer scans during a reservation, with ${JSON.stringify(order)}`, () => {
+        const { name, check } = throttledTenant(order);
+        const ops = [check, check, { ...put(`${table}/new`), table: name }];
+        assert.deepEqual(transact({ ops })(), { committed: true });
+      });
+
+    it("is throttled although its condition fails", () => {
+      const { name, check } = throttledTenant({});
+      const body = {
+        ops: [
+          { ...check, rows: [] },
+          { ...put(`${table}/new`), table: name },
+        ],
+        deadlineMs: 200,
+      };
+      const codes = new Set(Array.from({ length: 10 }, () => faultIn(transact(body)())?.code));
+      assert.deepEqual(codes, new Set(["CONFLICT", "OVERLOADED"]));
+    });
+  });
+
   it("rejects invalid requests", () => {
     const check = { table, op: "checkRange" };
     for (const [subject, op, body, message] of [

@@ -23,7 +23,17 @@ describe("ordered scans and groups between routers and nodes", () => {
   it("survive encoding", () => {
     const request = {
       timeLeftMs: 1,
-      parts: [{ fragment: 16, epoch: 1, ops: [{ ...ordered, isProbe: true }, grouped, twoFields, byElement] }],
+      parts: [
+        { fragment: 16, epoch: 1, ops: [{ ...ordered, isProbe: true }, grouped, twoFields, byElement] },
+        {
+          fragment: 32,
+          epoch: 1,
+          ops: [
+            { ...plain, isPart: true },
+            { ...ordered, isPart: true },
+          ],
+        },
+      ],
     } as const;
     assert.deepEqual(must(decodeExec(encodeExec(request))), request);
     const result: ScanResult = {
