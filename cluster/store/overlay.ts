@@ -45,6 +45,9 @@ export class Layer {
    * first key byte; `undefined` serves ranges that span several first bytes.
    */
   private readonly orders = new Map<number | undefined, { sorted: readonly string[]; entries: number }>();
+  private rowWrites = 0;
+  /** The row writes that replaced an earlier one in this layer. */
+  private replacedRows = 0;
 
   constructor(
     readonly writes = new EntryTable(),
@@ -64,13 +67,24 @@ export class Layer {
     return this.writes.size === 0 && this.clears.length === 0;
   }
 
+  get replacedShare(): number {
+    return this.replacedRows / Math.max(1, this.rowWrites);
+  }
+
   add(writes: readonly StoreWrite[], clears: readonly StoreClear[]): void {
     for (const range of clears) this.clear(keyRangeOf(range));
     for (const write of writes) {
-      if (write instanceof RowWrite) this.writes.setRow(write.key, write.version, write.document);
+      if (write instanceof RowWrite) this.addRow(write);
       else if (write instanceof SealedWrite) this.writes.adopt(write);
       else this.writes.set(write.key, write.value);
     }
+  }
+
+  private addRow({ key, version, document }: RowWrite): void {
+    const { size } = this.writes;
+    this.writes.setRow(key, version, document);
+    this.rowWrites++;
+    if (this.writes.size === size) this.replacedRows++;
   }
 
   /** The value is a copy, which the caller may keep. */

@@ -23,7 +23,7 @@ import { getIn, rangeIn, walkIn } from "./reads.js";
 import { zstd } from "./zstd.js";
 
 /**
- * Maximum delay before buffered commits are flushed. A flush costs a sync, so larger ones are cheaper and write hot rows
+ * The usual delay before buffered commits are flushed. A flush costs a sync, so larger ones are cheaper and write hot rows
  * only once. Clients do not wait for it, because the log provides durability. Reaching `fullBytes` or requesting a
  * snapshot flushes sooner.
  */
@@ -33,6 +33,12 @@ const soonMs = 10;
 /** A batch is copied several times on its way. The copies of a larger one would outlive the young generation. */
 const layerEntries = 4096;
 const layerBytes = 16 * 1024 * 1024;
+/**
+ * A batch is hot if this share of its row writes have replaced earlier ones. A larger batch would then save many more,
+ * so its limits on delay and entries are multiplied by `hotFactor`. Its limits on bytes stay.
+ */
+const hotShare = 1 / 16;
+const hotFactor = 4;
 /**
  * Time limit on delaying disk writes for a snapshot reader (a new thread takes a second on a busy machine). A
  * reader that opens too late detects this by the LSN.
@@ -103,7 +109,7 @@ export function runStore(
   function newest(): Layer {
     const last = layers[layers.length - 1];
     const open = last !== undefined && !snapshots.has(last) && !attachments.has(last);
-    if (open && last.writes.size < layerEntries && last.bytes < layerBytes) return last;
+    if (open && last.writes.size < layerEntries * factorOf(last) && last.bytes < layerBytes) return last;
     return addLayer();
   }
   function layerFor(files: ReceivedFiles): Layer {
@@ -127,13 +133,17 @@ export function runStore(
     if (busy || failure !== undefined || (timer !== undefined && (isSoon || !soon))) return;
     clearTimeout(timer);
     isSoon = soon;
-    timer = setTimeout(begin, soon && !isStalled ? soonMs : commitEveryMs);
+    timer = soon ? setTimeout(begin, isStalled ? commitEveryMs : soonMs) : setTimeout(onDelayEnded, commitEveryMs, 1);
+  }
+  function onDelayEnded(delays: number): void {
+    const [first] = layers;
+    if (first === undefined || isStalled || delays >= factorOf(first)) begin();
+    else timer = setTimeout(onDelayEnded, commitEveryMs, delays + 1);
   }
   function isFull(): boolean {
     const [first] = layers;
-    return (
-      layers.length > 1 || (first !== undefined && (first.bytes > fullBytes || first.writes.size > layerEntries * 0.75))
-    );
+    if (first === undefined) return false;
+    return layers.length > 1 || first.bytes > fullBytes || first.writes.size > layerEntries * factorOf(first) * 0.75;
   }
   function begin(): void {
     clearTimeout(timer);
@@ -334,4 +344,8 @@ export function runStore(
       await engine.close();
     },
   };
+}
+
+function factorOf(layer: Layer): number {
+  return layer.replacedShare >= hotShare ? hotFactor : 1;
 }
