@@ -45,6 +45,7 @@ describe("benchmark page", () => {
     assert.match(filled("traffic.json", trafficWith(false, puts, bytes)), /The run failed/);
     const soak = { ...Object(savedResults().get("soak.json")), failures: ["lost a row"] };
     assert.match(filled("soak.json", soak), /The run failed/);
+    assert.doesNotMatch(filled("soak.json", { ...soak, failures: [] }), /The run failed/);
   });
 
   it("removes the figures of a result that was deleted", () => {
