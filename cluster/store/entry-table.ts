@@ -6,7 +6,7 @@
 // - The memory of a sealed row becomes a chunk itself, which is only read.
 
 import { randomInt } from "node:crypto";
-import { type Bytes, compareBytes } from "../../src/base/kernel/bytes.js";
+import type { Bytes } from "../../src/base/kernel/bytes.js";
 import { rowValueBytes, writeRowValue } from "../../src/data/fragment/layout.js";
 import type { SealedWrite } from "../../src/data/fragment/sealed-write.js";
 
@@ -60,21 +60,8 @@ export class EntryTable {
   private current = -1;
   private used = 0;
 
-  /** Refers to the memory instead of copying it. The entries are sorted by key, in which order a store is fastest. */
-  static of({ memory, lengths }: PackedEntries): EntryTable {
-    const entries: { readonly key: Bytes; readonly valueLength: number }[] = [];
-    for (let [at, offset] = [0, 0]; at < lengths.length; at += 2) {
-      const [keyLength, valueLength] = [lengths[at] as number, lengths[at + 1] as number];
-      entries.push({ key: new Uint8Array(memory, offset, keyLength), valueLength });
-      offset += keyLength + Math.max(0, valueLength);
-    }
-    const table = new EntryTable();
-    for (const { key, valueLength } of entries.sort((a, b) => compareBytes(a.key, b.key)))
-      table.refer(memory, key.byteOffset, key, valueLength);
-    return table;
-  }
-
-  pack(): PackedEntries {
+  /** Uses `earlier` if its size suits. New memory costs more in page faults than the copy itself. */
+  pack(earlier?: ArrayBuffer): PackedEntries {
     const lengths = new Int32Array(2 * this.size);
     let bytes = 0;
     for (let entry = 0; entry < this.size; entry++) {
@@ -82,10 +69,12 @@ export class EntryTable {
       lengths[2 * entry + 1] = this.number(entry, valueLengthAt);
       bytes += this.lengthOf(entry);
     }
-    const all = Buffer.allocUnsafeSlow(bytes);
+    const suits = earlier !== undefined && bytes <= earlier.byteLength && earlier.byteLength <= 4 * bytes;
+    const memory = suits ? earlier : Buffer.allocUnsafeSlow(2 * bytes).buffer;
+    const all = new Uint8Array(memory);
     for (let [entry, offset] = [0, 0]; entry < this.size; offset += this.lengthOf(entry++))
       all.set(this.view(entry, 0, this.lengthOf(entry)), offset);
-    return { memory: all.buffer, lengths };
+    return { memory, lengths };
   }
 
   /** The entry with this key, or -1. */
@@ -107,7 +96,16 @@ export class EntryTable {
 
   /** Like `set`, without copying. */
   adopt({ memory, offset, key, value }: SealedWrite): void {
-    this.refer(memory, offset, key, value.length);
+    if (this.chunks.at(-1)?.memory !== memory)
+      this.chunks.push({ memory, all: new Uint8Array(memory), isSealed: true });
+    const entry = this.entryFor(key);
+    const line = entry * width;
+    const { numbers } = this;
+    numbers[line + chunkAt] = this.chunks.length - 1;
+    numbers[line + offsetAt] = offset;
+    numbers[line + valueLengthAt] = value.length;
+    numbers[line + roomAt] = noRoom;
+    this.bytes += this.lengthOf(entry);
   }
 
   /**
@@ -139,19 +137,6 @@ export class EntryTable {
   value(entry: number): Bytes | undefined {
     const length = this.number(entry, valueLengthAt);
     return length === deleted ? undefined : this.view(entry, this.number(entry, keyLengthAt), length);
-  }
-
-  private refer(memory: ArrayBufferLike, offset: number, key: Bytes, valueLength: number): void {
-    if (this.chunks.at(-1)?.memory !== memory)
-      this.chunks.push({ memory, all: new Uint8Array(memory), isSealed: true });
-    const entry = this.entryFor(key);
-    const line = entry * width;
-    const { numbers } = this;
-    numbers[line + chunkAt] = this.chunks.length - 1;
-    numbers[line + offsetAt] = offset;
-    numbers[line + valueLengthAt] = valueLength;
-    numbers[line + roomAt] = noRoom;
-    this.bytes += this.lengthOf(entry);
   }
 
   /** Of the key and the value together. */

@@ -141,7 +141,7 @@ export class IoAccount {
     if (isRequested && waitedMs >= tuning.load.minDiskWaitMs) budget.contend();
   }
 
-  transaction(changes: number, writing: Promise<void>): Promise<void> {
+  transaction<T>(changes: number, writing: Promise<T>): Promise<T> {
     this.allowedMs = changes * tuning.msPerChange;
     return this.transactions.time(writing);
   }

@@ -1,6 +1,6 @@
 // Entry point of the threads of `ModuleThreads`.
 
-import { workerData } from "piscina";
+import { move, transferableSymbol, valueSymbol, workerData } from "piscina";
 import { loadAddonsThrough } from "../platform/addon-gate.js";
 import { load } from "../platform/entry-file.js";
 
@@ -10,10 +10,17 @@ export interface Call {
   readonly input: unknown;
 }
 
+/** A result whose buffers move to the caller instead of being copied. */
+export interface Transferring {
+  readonly transferList: readonly ArrayBuffer[];
+}
+
 loadAddonsThrough(workerData);
 let loaded: Promise<Record<string, (input: unknown) => unknown>> | undefined;
 
 export default async function run({ module, name, input }: Call): Promise<unknown> {
   loaded ??= load(module) as NonNullable<typeof loaded>;
-  return (await loaded)[name]?.(input);
+  const result = (await (await loaded)[name]?.(input)) as Partial<Transferring> | undefined;
+  if (result?.transferList === undefined) return result;
+  return move({ [transferableSymbol]: result.transferList, [valueSymbol]: result });
 }

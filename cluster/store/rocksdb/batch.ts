@@ -38,13 +38,31 @@ export interface LoggedChange extends Change {
 
 type Packed = [instance: number, previous: number, erased: [Bytes, Bytes][], keys: Bytes[], values: (Bytes | null)[]];
 
-/** The result lasts until anything else is packed. */
-export function packChanges(changes: readonly LoggedChange[]): Bytes {
-  return packLent(
-    changes.map(({ instance, previous, erased, keys, values }): Packed => {
-      return [instance, previous, erased.map(({ from, to }) => [keyBytes(from), keyBytes(to)]), keys, values];
-    }),
-  );
+/** Type bytes of msgpack. A length of 32 bits follows the first two. */
+const [arrayType, binaryType, nil] = [0xdd, 0xc6, Uint8Array.of(0xc0)];
+
+/** Encodes a `Packed[]` in pieces, so that no buffer has to hold all of it. A piece lasts only until `add` returns. */
+export function packChanges(changes: readonly LoggedChange[], add: (piece: Bytes) => void): void {
+  const head = Buffer.alloc(5);
+  const addHead = (type: number, length: number): void => {
+    head[0] = type;
+    head.writeUInt32BE(length, 1);
+    add(head);
+  };
+  const addItem = (item: Bytes | null): void => {
+    if (item !== null) addHead(binaryType, item.length);
+    add(item ?? nil);
+  };
+  addHead(arrayType, changes.length);
+  for (const { instance, previous, erased, keys, values } of changes) {
+    const bounds = erased.map(({ from, to }) => [keyBytes(from), keyBytes(to)]);
+    addHead(arrayType, 5);
+    for (const field of [instance, previous, bounds]) add(packLent(field));
+    for (const items of [keys, values]) {
+      addHead(arrayType, items.length);
+      items.forEach(addItem);
+    }
+  }
 }
 
 export function unpackChanges(payload: Bytes): LoggedChange[] {

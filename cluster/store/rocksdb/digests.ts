@@ -10,7 +10,8 @@ import { valueOfJson } from "../../../src/base/kernel/json-text.js";
 import { allRows, DigestBuckets } from "../../../src/data/fragment/digest-buckets.js";
 import { rowKeyspace } from "../../../src/data/fragment/layout.js";
 import { bucketRange, decodeBucket, RangeDigest, type StoredBucket } from "../../../src/data/fragment/range-digests.js";
-import { type KeyRange, keyBytes, keyRangeOf, type Layer, subtract } from "../overlay.js";
+import { type KeyRange, keyBytes, keyRangeOf, subtract } from "../overlay.js";
+import type { Commits } from "./commits.js";
 import { headLength } from "./extents.js";
 import type { InstanceKeys } from "./stored-keys.js";
 import { tuning } from "./tuning.js";
@@ -76,7 +77,7 @@ export class Digests {
   async update(
     keys: InstanceKeys,
     cleared: readonly KeyRange[],
-    { writes, clears }: Layer,
+    { writes, clears }: Commits,
     attached: Attachment | undefined,
   ): Promise<StoreWrite[]> {
     const { buckets } = this;
@@ -87,18 +88,14 @@ export class Digests {
     for (const range of clears) buckets.clear(boundsOf(range));
     if (attached !== undefined) buckets.adopt(boundsOf(attached.rows), importBuckets(attached));
     const deleted = [...cleared, ...clears].filter((range) => range.to > byteText(allRows.from));
-    const isDeleted = (key: Bytes): boolean => {
-      const text = deleted.length === 0 ? "" : byteText(key);
-      return deleted.some(({ from, to }) => from <= text && text < to);
-    };
     const reads = new ReadTimes();
-    const readOld = (key: Bytes) => (isDeleted(key) ? undefined : reads.time(() => keys.holderOf(key).borrow(key)));
+    const readOld = (key: Bytes) => reads.time(() => keys.holderOf(key).borrow(key));
     const loading: Promise<void>[] = [];
-    for (let entry = 0; entry < writes.size; entry++) {
-      if (writes.firstByte(entry) !== rowKeyspace) continue;
-      const [key, value] = [writes.key(entry), writes.value(entry)];
-      if (!reads.waitForDisk || isDeleted(key)) {
-        buckets.write(key, value, readOld);
+    for (const { key, text, value } of writes) {
+      if (key[0] !== rowKeyspace) continue;
+      const isDeleted = deleted.some(({ from, to }) => from <= text && text < to);
+      if (isDeleted || !reads.waitForDisk) {
+        buckets.write(key, value, isDeleted ? () => undefined : readOld);
         continue;
       }
       const count = (old: Bytes | undefined): void => buckets.write(key, value, () => old);

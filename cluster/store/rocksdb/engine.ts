@@ -47,6 +47,8 @@ export class RocksDbEngine implements Engine {
   private readonly digestRequests: Requests["digests"][number][] = [];
   private lastCall: Promise<unknown> = Promise.resolve();
   private flushes = 0;
+  /** The buffer of the last flush, once the writing thread has given it back. */
+  private flushMemory: ArrayBuffer | undefined;
   private upkeep: Promise<void> | undefined;
 
   constructor(readonly context: StoreContext) {
@@ -98,7 +100,8 @@ export class RocksDbEngine implements Engine {
   async flush(layer: Layer, files: ReceivedFiles | undefined): Promise<void> {
     const attachment = files && { folder: join(this.files.transfersDir, files.name), rows: keyRangeOf(files.rows) };
     const flushed = this.call(() => {
-      const writes = layer.writes.pack();
+      const writes = layer.writes.pack(this.flushMemory);
+      this.flushMemory = undefined;
       const flush = {
         number: this.flushes + 1,
         clears: layer.clears,
@@ -108,7 +111,7 @@ export class RocksDbEngine implements Engine {
       };
       return this.writer.call("flush", flush, [writes.memory, writes.lengths.buffer]);
     });
-    await this.context.io.transaction(layer.writes.size, flushed);
+    this.flushMemory = await this.context.io.transaction(layer.writes.size, flushed);
     this.flushes++;
     if (files !== undefined || hasClears([layer], keyRangeOf(allRows))) this.rowCache.clear();
     else this.rowCache.update(layer);

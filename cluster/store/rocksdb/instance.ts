@@ -245,11 +245,11 @@ export class Instance {
   /** A null value deletes its key. The writes are not atomic, and block during a write stall. */
   write(keys: readonly Bytes[], values: readonly (Bytes | null)[]): void {
     this.resume();
-    for (const [at, key] of keys.entries()) {
+    keys.forEach((key, at) => {
       const value = values[at];
       if (value) this.db.putSync(key, value);
       else this.db.removeSync(key);
-    }
+    });
   }
 
   /** Writes the buffered changes to a synced file, and frees their memory. */

@@ -162,7 +162,7 @@ export class Instances {
     const changes = [...batch.changes].map(([id, change]) => {
       return { ...change, instance: id, previous: this.openOf(id).applied };
     });
-    await this.log.append(() => packChanges(changes));
+    await this.log.append((add) => packChanges(changes, add));
     this.unapplied = changes;
   }
 
@@ -225,10 +225,10 @@ export class Instances {
     open.litter.bytes += deletedBytes;
     const { instance, buffered } = open;
     const write = (some: readonly Bytes[], theirs: readonly (Bytes | null)[]): void => {
-      for (const [at, key] of some.entries()) {
+      some.forEach((key, at) => {
         buffered.bytes += key.length + (theirs[at]?.length ?? 0) + tuning.entryOverheadBytes;
         if (!theirs[at]) open.litter.keys++;
-      }
+      });
       if (some.length === 0) return;
       const countStall = instance.db.isWriteStalled() ? this.beginStall() : undefined;
       instance.write(some, theirs);

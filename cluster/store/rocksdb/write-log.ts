@@ -11,6 +11,8 @@ import { syncFolder } from "../../platform/durable-file.js";
 import { Damage } from "./instance.js";
 
 const headBytes = 12;
+/** A block of this size stays in the CPU's cache while it is filled, checksummed and written. */
+const blockBytes = 256 * 1024;
 
 interface Segment {
   readonly first: number;
@@ -21,6 +23,7 @@ export class WriteLog {
   /** The number of the last record, or 0. */
   last = 0;
   private readonly segments: Segment[];
+  private readonly block = new Uint8Array(blockBytes);
   private fd: number | undefined;
 
   constructor(
@@ -59,17 +62,18 @@ export class WriteLog {
     }
   }
 
-  /** Returns the record's number. After an error, the log is as it was. `encode` may reuse its memory. */
-  async append(encode: () => Bytes): Promise<number> {
+  /** Returns the record's number. After an error, the log is as it was. `encode` gives the payload in pieces. */
+  async append(encode: (add: (piece: Bytes) => void) => void): Promise<number> {
     const { fd, segment } = await this.writable();
-    const payload = encode();
-    const head = Buffer.alloc(headBytes);
-    head.writeUInt32BE(payload.length);
-    head.writeUInt32BE(headChecksum(head, 0, segment.bytes), 4);
-    head.writeUInt32BE(crc32(payload), 8);
+    const payload = new PayloadWriter(fd, segment.bytes + headBytes, this.block);
     try {
+      encode((piece) => payload.add(piece));
+      payload.writeBlock();
+      const head = Buffer.alloc(headBytes);
+      head.writeUInt32BE(payload.length);
+      head.writeUInt32BE(headChecksum(head, 0, segment.bytes), 4);
+      head.writeUInt32BE(payload.checksum, 8);
       writeAll(fd, head, segment.bytes);
-      writeAll(fd, payload, segment.bytes + headBytes);
       fs.fdatasyncSync(fd);
     } catch (error) {
       fs.ftruncateSync(fd, segment.bytes);
@@ -105,6 +109,37 @@ export class WriteLog {
 
   private pathOf({ first }: Segment): string {
     return join(this.dir, String(first));
+  }
+}
+
+/** Writes a payload through a block. `length` and `checksum` cover what has been written. */
+class PayloadWriter {
+  length = 0;
+  checksum = 0;
+  private used = 0;
+
+  constructor(
+    private readonly fd: number,
+    private readonly offset: number,
+    private readonly block: Bytes,
+  ) {}
+
+  add(piece: Bytes): void {
+    if (this.used + piece.length > this.block.length) this.writeBlock();
+    if (piece.length > this.block.length) return this.write(piece);
+    this.block.set(piece, this.used);
+    this.used += piece.length;
+  }
+
+  writeBlock(): void {
+    this.write(this.block.subarray(0, this.used));
+    this.used = 0;
+  }
+
+  private write(bytes: Bytes): void {
+    writeAll(this.fd, bytes, this.offset + this.length);
+    this.length += bytes.length;
+    this.checksum = crc32(bytes, this.checksum);
   }
 }
 

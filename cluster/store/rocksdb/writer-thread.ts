@@ -8,11 +8,13 @@ import { syncFolder } from "../../platform/durable-file.js";
 import { loadHash } from "../../platform/hash.js";
 import { behindRequests, lowerThreadPriority } from "../../platform/thread-priority.js";
 import { checkMark } from "../damage.js";
-import { EntryTable, type PackedEntries } from "../entry-table.js";
+import type { PackedEntries } from "../entry-table.js";
 import { rootIn, transfersIn } from "../folder.js";
 import { freeSpaceOf, isOutOfSpace } from "../free-space.js";
 import type { StoreStats } from "../node-store.js";
-import { type KeyRange, Layer } from "../overlay.js";
+import type { KeyRange } from "../overlay.js";
+import type { Transferring } from "../threads-entry.js";
+import { commitsOf } from "./commits.js";
 import { type Attachment, exportBuckets } from "./digests.js";
 import { tablesOf } from "./extents.js";
 import { configure, Damage, isDamage } from "./instance.js";
@@ -78,13 +80,17 @@ interface Flush {
   readonly requests: Requests;
 }
 
-export function flush({ number, clears, writes, attachment, requests }: Flush): Promise<Reply<void>> {
-  return attempt(() => {
+/** Gives the memory of the writes back, except after an error, when unapplied changes may still refer to it. */
+export async function flush(call: Flush): Promise<Reply<ArrayBuffer> & Transferring> {
+  const { number, clears, writes, attachment, requests } = call;
+  const reply = await attempt(async () => {
     take(requests);
     // A job on another thread leaves this mark.
     if (!checkMark(dir).ok) throw new Damage("a background job has read a damaged file");
-    return writer.flush(number, new Layer(EntryTable.of(writes), [...clears]), attachment);
+    await writer.flush(number, commitsOf(writes, clears), attachment);
+    return writes.memory;
   });
+  return { ...reply, transferList: reply.value === undefined ? [] : [reply.value] };
 }
 
 /** Returns the number of bytes read. */

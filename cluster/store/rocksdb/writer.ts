@@ -17,8 +17,9 @@ import {
 import { decodeReplicaMetadata } from "../../../src/data/fragment/replica.js";
 import { positionStartAfter } from "../../../src/data/indexes/entries.js";
 import { minFreeBytes } from "../free-space.js";
-import { type KeyRange, keyRangeOf, Layer, subtract, union, writtenStretches } from "../overlay.js";
+import { type KeyRange, keyRangeOf, subtract, union } from "../overlay.js";
 import { Batch } from "./batch.js";
+import { type Commits, noCommits, stretchesWritten, type Write } from "./commits.js";
 import { type Attachment, Digests } from "./digests.js";
 import {
   type Extents,
@@ -84,14 +85,14 @@ export class Writer {
   }
 
   /** Flushes are numbered, so that one can be repeated after an error. */
-  async flush(number: number, layer: Layer, attachment?: Attachment): Promise<void> {
+  async flush(number: number, commits: Commits, attachment?: Attachment): Promise<void> {
     await this.instances.catchUp();
     if (number === this.loggedFlush) return;
-    await this.logLayer(layer, attachment);
+    await this.logCommits(commits, attachment);
     this.loggedFlush = number;
     await this.instances.catchUp();
     // A bulk load leaves no time for background steps, and its rows would pile up where they do not belong.
-    let slices = Math.floor((tuning.rearrangedPerWrite * layer.writes.size) / this.sizing.sliceKeys);
+    let slices = Math.floor((tuning.rearrangedPerWrite * commits.writes.length) / this.sizing.sliceKeys);
     for (; slices > 0 && this.isRearranging; slices--) await this.advanceJob().then(() => this.instances.catchUp());
   }
 
@@ -115,37 +116,36 @@ export class Writer {
 
   private tasks(): (() => Promise<number>)[] {
     return [
-      ...(this.layout.cleared.length > 0 ? [() => this.logLayer(new Layer(), undefined).then(() => 0)] : []),
+      ...(this.layout.cleared.length > 0 ? [() => this.logCommits(noCommits, undefined).then(() => 0)] : []),
       ...(this.digests.buckets.hasWork ? [() => this.scan()] : []),
       ...(this.isRearranging ? [() => this.advanceJob()] : []),
     ];
   }
 
-  private async logLayer(layer: Layer, attachment: Attachment | undefined): Promise<void> {
+  private async logCommits(commits: Commits, attachment: Attachment | undefined): Promise<void> {
     const before = this.layout;
-    const digests = await this.digests.update(this.keys, before.cleared, layer, attachment);
-    const deleted = union([...before.cleared, ...layer.clears]);
-    const givenUp = this.extentsWithin(layer.clears);
+    const digests = await this.digests.update(this.keys, before.cleared, commits, attachment);
+    const deleted = union([...before.cleared, ...commits.clears]);
+    const givenUp = this.extentsWithin(commits.clears);
     let next = reassigned(before, givenUp);
     const batch = new Batch();
     // Deletions precede the attached files, so they must neither hide nor delete their rows and entries.
     const replaced = attachment === undefined ? [] : [attachment.rows];
     const emptied = [
-      ...writtenStretches(layer, deleted),
+      ...stretchesWritten(commits, deleted),
       ...replaced.flatMap(({ from }) => within(deleted, entriesOf(tableOf(from)))),
     ];
     if ([...replaced, ...givenUp].some(({ from }) => tableOf(from) === this.job?.table)) this.abandonJob();
-    emptied.push(...this.sweepable(next.extents, subtract([...layer.clears, ...before.cleared], replaced)));
+    emptied.push(...this.sweepable(next.extents, subtract([...commits.clears, ...before.cleared], replaced)));
     const erased = subtract(union(emptied), replaced);
     for (const range of erased) this.erase(batch, next.extents, range);
     const cleared = subtract(deleted, [...erased, ...replaced]);
     if (cleared.length + before.cleared.length > 0) next = { ...next, cleared };
     if (attachment !== undefined) next = await this.attached(next, attachment, batch);
-    const { writes } = layer;
-    for (let at = 0; at < writes.size; at++) this.put(batch, next.extents, writes.key(at), writes.value(at));
+    for (const write of commits.writes) this.put(batch, next.extents, write);
     await this.log(batch, next, digests);
     this.digests.logged();
-    this.noteReplicas(layer);
+    this.noteReplicas(commits);
   }
 
   /** The extents that these deletions empty, as changes that return their ranges to the shared instance. */
@@ -199,9 +199,8 @@ export class Writer {
         batch.changeOf(target.instance).erased.push(...within([range], keys));
   }
 
-  private put(batch: Batch, extents: Extents, key: Bytes, value: Bytes | undefined): void {
+  private put(batch: Batch, extents: Extents, { key, text, value }: Write): void {
     if (!isRowKey(key) && !isEntryKey(key)) return batch.put(shared, key, value);
-    const text = byteText(key);
     if (isRowKey(key)) return this.putBeside(text, batch, extents, key, value);
     const fields = this.indexFields.get(text.slice(0, indexPrefixBytes));
     if (fields !== undefined) {
@@ -238,11 +237,10 @@ export class Writer {
     return bytesRead;
   }
 
-  private noteReplicas({ writes, clears }: Layer): void {
+  private noteReplicas({ writes, clears }: Commits): void {
     for (const { from, to } of clears.filter((range) => overlaps(range, keyRangeOf(metadataRange))))
       for (const key of this.replicas.keys()) if (from <= key && key < to) this.replicas.delete(key);
-    for (let at = 0; at < writes.size; at++)
-      if (writes.firstByte(at) === metadataRange.from[0]) this.noteReplica(writes.key(at), writes.value(at));
+    for (const { key, value } of writes) if (key[0] === metadataRange.from[0]) this.noteReplica(key, value);
   }
 
   private noteReplica(key: Bytes, value: Bytes | undefined): void {

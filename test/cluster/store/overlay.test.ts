@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { EntryTable } from "../../../cluster/store/entry-table.js";
 import { Layer, lookUp } from "../../../cluster/store/overlay.js";
 import type { Bounds } from "../../../cluster/store/reads.js";
 import { rangeIn } from "../../../cluster/store/reads.js";
@@ -28,28 +27,6 @@ describe("a layer of buffered commits", () => {
     const before = buffersOf(first);
     const added = [...buffersOf(first.recycle())].filter((buffer) => !before.has(buffer));
     assert.equal(added.length, 0);
-  });
-
-  it("has the same entries, sorted, after they were packed for another thread, and keeps its own", async () => {
-    const bytes = (maxLength: number) => fc.uint8Array({ maxLength, max: 3 });
-    const write = fc.record({ key: bytes(2), value: fc.option(bytes(40), { nil: undefined }) });
-    const entriesOf = ({ writes }: Layer) =>
-      Array.from({ length: writes.size }, (_, at) => [writes.key(at), writes.value(at)] as const);
-    await fc.assert(
-      fc.property(fc.array(write, { maxLength: 200 }), (writes) => {
-        const layer = new Layer();
-        layer.add(writes, []);
-        const packed = layer.writes.pack();
-        const copy = new Layer(
-          EntryTable.of(structuredClone(packed, { transfer: [packed.memory, packed.lengths.buffer] })),
-        );
-        assert.deepEqual(
-          entriesOf(copy),
-          entriesOf(layer).sort(([a], [b]) => Buffer.compare(a, b)),
-        );
-        for (const { key } of writes) assert.deepEqual(lookUp([copy], key), lookUp([layer], key));
-      }),
-    );
   });
 
   it("keeps reads off the part of the disk that it clears", () => {

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadHash } from "../../../../cluster/platform/hash.js";
 import { Layer } from "../../../../cluster/store/overlay.js";
+import { commitsOf } from "../../../../cluster/store/rocksdb/commits.js";
 import { Digests } from "../../../../cluster/store/rocksdb/digests.js";
 import { Instance } from "../../../../cluster/store/rocksdb/instance.js";
 import { InstanceKeys } from "../../../../cluster/store/rocksdb/stored-keys.js";
@@ -48,7 +49,8 @@ describe("the digests of a store on RocksDB", () => {
         digests.logged();
       }
       layer.add(next ?? [], []);
-      if (next !== undefined) writes.push(...(await digests.update(keys, [], layer, undefined)));
+      if (next !== undefined)
+        writes.push(...(await digests.update(keys, [], commitsOf(layer.writes.pack(), []), undefined)));
       const stored = writes.flatMap(({ key, value }) => (value && decodeBucket({ key, value })) ?? []);
       return { digest: stored.findLast(({ digest }) => digest.rows > 0)?.digest, loads };
     } finally {
