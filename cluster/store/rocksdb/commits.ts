@@ -21,15 +21,22 @@ export const noCommits: Commits = { clears: [], writes: [] };
 
 /** Keys and values refer to the packed memory, so they must not be kept after the flush. */
 export function commitsOf({ memory, lengths }: PackedEntries, clears: readonly KeyRange[]): Commits {
-  const writes: Write[] = [];
-  for (let at = 0, offset = 0; at < lengths.length; at += 2) {
-    const key = new Uint8Array(memory, offset, lengths[at]);
+  const all = new Uint8Array(memory);
+  const entries: { readonly text: string; readonly start: number; readonly valueLength: number }[] = [];
+  for (let at = 0, start = 0; at < lengths.length; at += 2) {
+    const end = start + (lengths[at] as number);
     const valueLength = lengths[at + 1] as number;
-    const value = valueLength < 0 ? undefined : new Uint8Array(memory, offset + key.length, valueLength);
-    writes.push({ key, text: byteText(key), value });
-    offset += key.length + Math.max(0, valueLength);
+    entries.push({ text: byteText(all, start, end), start, valueLength });
+    start = end + Math.max(0, valueLength);
   }
-  return { clears, writes: writes.sort((a, b) => (a.text < b.text ? -1 : 1)) };
+  // The views are made after sorting, so that each later pass finds them next to each other in memory.
+  entries.sort((a, b) => (a.text < b.text ? -1 : 1));
+  const writes = entries.map(({ text, start, valueLength }) => ({
+    key: new Uint8Array(memory, start, text.length),
+    text,
+    value: valueLength < 0 ? undefined : new Uint8Array(memory, start + text.length, valueLength),
+  }));
+  return { clears, writes };
 }
 
 /** In each range, the stretch from the first to the last key that gets a value. The ranges are disjoint and in order. */

@@ -238,9 +238,13 @@ export class Writer {
   }
 
   private noteReplicas({ writes, clears }: Commits): void {
-    for (const { from, to } of clears.filter((range) => overlaps(range, keyRangeOf(metadataRange))))
+    const metadata = keyRangeOf(metadataRange);
+    for (const { from, to } of clears.filter((range) => overlaps(range, metadata)))
       for (const key of this.replicas.keys()) if (from <= key && key < to) this.replicas.delete(key);
-    for (const { key, value } of writes) if (key[0] === metadataRange.from[0]) this.noteReplica(key, value);
+    for (const { key, text, value } of writes) {
+      if (text >= metadata.to) break;
+      if (text >= metadata.from) this.noteReplica(key, value);
+    }
   }
 
   private noteReplica(key: Bytes, value: Bytes | undefined): void {
