@@ -34,7 +34,7 @@ function isShortOfMemory(): boolean {
 }
 
 /** Does nothing without glibc or the optional package `koffi`. */
-function trimMalloc(): void {
+export function trimMalloc(): void {
   trim ??= loadTrim();
   trim(0);
 }

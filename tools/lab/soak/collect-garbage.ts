@@ -1,10 +1,16 @@
 // Preloaded into the processes of a soak run. V8 may otherwise leave garbage in a quiet process for over an hour, which
-// looks like a leak.
+// looks like a leak. So does the free memory that the C allocator keeps from the time when a process becomes busy.
 
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { isMainThread } from "node:worker_threads";
+import { trimMalloc } from "../../../cluster/platform/malloc-trim.js";
 
 const intervalMs = 20_000;
 
 setFlagsFromString("--expose-gc");
-setInterval(runInNewContext("gc"), intervalMs).unref();
+const collect: () => void = runInNewContext("gc");
+setInterval(() => {
+  collect();
+  if (isMainThread) trimMalloc();
+}, intervalMs).unref();
