@@ -197,6 +197,27 @@ describe("range conditions and reservations", () => {
     assert.match(why?.message ?? "", /still being scanned/);
   });
 
+  for (const [version, expected] of [
+    [5, { chargedScans: 1, otherScans: 5, chargedLocks: 1 }],
+    [4, { chargedScans: 6, otherScans: 0, chargedLocks: 1 }],
+  ] as const)
+    it(`charges ${expected.chargedScans} of its scans and one lock to rates at cluster version ${version}`, () => {
+      const own = new SimulatedCluster(undefined, { holdVersion: version === 4 });
+      try {
+        own.create(table, ["g", "m"]);
+        const counts = { chargedScans: 0, otherScans: 0, chargedLocks: 0 };
+        own.onSent = (op) => {
+          if (op.op === "scan") counts[op.isPart ? "otherScans" : "chargedScans"]++;
+          if (op.op === "write" && op.phase?.kind === "prepare" && op.phase.others) counts.chargedLocks++;
+        };
+        const check = { table, op: "checkRange", rows: [] };
+        own.ok("_cluster", "transact", { ops: [check, check, put("c"), put("x")] });
+        assert.deepEqual(counts, expected);
+      } finally {
+        own.world.close();
+      }
+    });
+
   describe("under a rate quota", () => {
     /** Returns the scan of a new tenant with a row in each of 12 fragments, and the condition that it is unchanged. */
     function throttledTenant(order: Fields): { readonly name: string; readonly check: Fields } {

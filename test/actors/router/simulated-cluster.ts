@@ -7,6 +7,7 @@ import { defaultTiming } from "../../../src/base/config/limits.js";
 import type { Fields } from "../../../src/base/kernel/fields.js";
 import { subjects } from "../../../src/base/names/subjects.js";
 import type { ClusterView } from "../../../src/control/ledger/view.js";
+import type { Op } from "../../../src/data/query/exec.js";
 import type { Phase } from "../../../src/data/query/phase.js";
 import { realCast } from "../../sim/actors.js";
 import type { CacheConditions } from "../../sim/cache.js";
@@ -27,6 +28,8 @@ export class SimulatedCluster {
   lost = 0;
   /** This many of the next scans are lost too. */
   scansToLose = 0;
+  /** Sees each operation that is sent to a node. */
+  onSent: (op: Op) => void = () => undefined;
 
   constructor(cast: Cast = realCast(hash), changes: Partial<Shape> = {}, cache?: CacheConditions) {
     const shape = {
@@ -41,6 +44,7 @@ export class SimulatedCluster {
     const ask = network.ask.bind(network);
     network.ask = (from, subject, body, timeoutMs, settle) => {
       const exec = decodeExec(body);
+      if (exec.ok) for (const { ops } of exec.value.parts) ops.forEach(this.onSent);
       const isLost =
         exec.ok &&
         exec.value.parts.some(({ ops, fragment }) =>
