@@ -19,8 +19,8 @@ function layerOf(writes: readonly StoreWrite[]): Layer {
 }
 
 describe("the commits of a flush", () => {
-  it("have the entries of their batch in key order, whatever their memory held before", () => {
-    fc.assert(
+  it("have the entries of their batch in key order, whatever their memory held before", async () => {
+    await fc.assert(
       fc.property(fc.array(batches, { maxLength: 5 }), (all) => {
         let earlier: ArrayBuffer | undefined;
         for (const { writes } of all.map(layerOf)) {
@@ -46,8 +46,8 @@ describe("the commits of a flush", () => {
     );
   });
 
-  it("find the same written stretches as their batch", () => {
-    fc.assert(
+  it("find the same written stretches as their batch", async () => {
+    await fc.assert(
       fc.property(batches, fc.array(fc.record({ from: keys, to: keys })), (writes, bounds) => {
         const layer = layerOf(writes);
         const ranges = union(bounds.map(keyRangeOf).filter(({ from, to }) => from < to));
