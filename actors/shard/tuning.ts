@@ -81,6 +81,8 @@ export const shardTuning = {
   recentRecords: {
     recentRecords: 128,
     recentBytes: 1024 * 1024,
+    /** The memory of a record, and of each change, in addition to its bytes. */
+    objectBytes: 256,
     /** How long after the last poll a fragment still counts as watched. */
     watchedForMs: 60_000,
   },

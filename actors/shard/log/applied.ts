@@ -5,7 +5,7 @@ import type { Effects, LogRecord, StoreWrite } from "../../../src/base/kernel/ef
 import { rejected } from "../../../src/base/kernel/rejected.js";
 import { streamSeqOf } from "../../../src/base/names/log-segments.js";
 import { lsnOfWindowKey, windowKey, windowRange } from "../../../src/data/fragment/layout.js";
-import { decodeRecord, type FragmentRecord } from "../../../src/data/fragment/record.js";
+import { copyRecord, decodeRecord, type FragmentRecord } from "../../../src/data/fragment/record.js";
 import { isSparse } from "../../../src/data/fragment/replica.js";
 import { hashOf } from "../../../src/data/fragment/request-digest.js";
 import type { RequestSet } from "../../../src/data/fragment/request-set.js";
@@ -15,7 +15,7 @@ import { incident, publishStatus } from "../core/shard.js";
 import { shardTuning } from "../tuning.js";
 import { $log, type FragmentRecordAt, type Log, type WithLog } from "./state.js";
 
-const { recentRecords: maxRecent, recentBytes } = shardTuning.recentRecords;
+const { recentRecords: maxRecent, recentBytes, objectBytes } = shardTuning.recentRecords;
 
 /** Call once `record` is applied. `isWatched`: a change feed will probably ask for it. */
 export function noteApplied(state: WithLog, record: FragmentRecord, seq: number, isWatched: boolean): void {
@@ -26,7 +26,8 @@ export function noteApplied(state: WithLog, record: FragmentRecord, seq: number,
   noteStamp(state);
   // Retaining records is costly, and watchers can read the log.
   if (isWatched || isSparse(replica)) {
-    log.recent.push({ record, seq, bytes: changedBytes(record) + 256 });
+    const bytes = changedBytes(record) + objectBytes * (1 + record.changes.length);
+    log.recent.push({ record: copyRecord(record), seq, bytes });
     log.recent.trim(maxRecent, recentBytes);
   } else if (log.recent.length > 0) log.recent.take();
 }

@@ -25,7 +25,7 @@ export function bufferRecord(
 ): void {
   const before = lsnBefore(record);
   if (buffer.items.at(-1)?.lsn !== before) buffer.take();
-  buffer.push({ before, lsn: record.lsn, log: { ...log, bytes: log.bytes.slice() }, bytes: log.bytes.length });
+  buffer.push({ before, lsn: record.lsn, log: { ...log, bytes: new Uint8Array(log.bytes) }, bytes: log.bytes.length });
   buffer.trim(maxRecords, maxBytes);
 }
 

@@ -305,6 +305,25 @@ export function withHash(body: RecordBody, hash: Bytes): FragmentRecord {
   return withRareParts(record, body.mark, body.continuation);
 }
 
+/** For a record that is kept. Its bytes are views, which would retain the far larger messages that they came in. */
+export function copyRecord(record: FragmentRecord): FragmentRecord {
+  const memory = new Uint8Array(record.changes.reduce((sum, change) => sum + changeBytes(change), hashBytes));
+  let used = 0;
+  const copy = (bytes: Bytes): Bytes => {
+    memory.set(bytes, used);
+    used += bytes.length;
+    return memory.subarray(used - bytes.length, used);
+  };
+  const changes = record.changes.map((change) => {
+    return { ...change, position: copy(change.position), document: change.document && copy(change.document) };
+  });
+  const writes = record.requests.writes.map((write) =>
+    write.result ? { ...write, result: copyBytes(write.result) } : write,
+  );
+  const requests = { ...record.requests, writes };
+  return { ...record, previousHash: copy(record.previousHash), requests, changes };
+}
+
 function withRareParts(
   record: FragmentRecord,
   mark: Mark | undefined,

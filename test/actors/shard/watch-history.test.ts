@@ -122,3 +122,24 @@ describe("shard: a watcher of a quiet fragment whose log is trimmed", () => {
     assert.equal(valuesAfter(n1, place), "TRIMMED");
   });
 });
+
+describe("shard: the records that are kept for watchers", () => {
+  it("do not retain the messages that their rows came in", () => {
+    const { n1 } = servingAlone();
+    const place = placeNow(n1);
+    const write = put("a", 1);
+    assert.ok(write.op === "write");
+    const message = new Uint8Array(100_000);
+    const steps = write.steps.map((step) => {
+      message.set(step.position);
+      return { ...step, position: message.subarray(0, step.position.length) };
+    });
+    n1.exec({ ...write, steps });
+    const result = n1.result(n1.exec({ ...poll, ...place }));
+    assert.ok(result?.op === "changes");
+    assert.deepEqual(
+      result.changes.map(({ position }) => position.buffer.byteLength < 1000),
+      [true],
+    );
+  });
+});

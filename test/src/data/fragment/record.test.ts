@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import {
+  copyRecord,
   decodeRecord,
   encodeRecord,
   type FragmentRecord,
@@ -44,6 +45,24 @@ const record: fc.Arbitrary<Omit<FragmentRecord, "hash">> = fc
   .map((body) => (body.kind === "data" ? body : { ...body, requests: noRequests }));
 
 describe("a log record", () => {
+  it("has an equal copy, which does not retain the message that the record came in", async () => {
+    const buffersIn = (value: unknown): unknown[] => {
+      if (value instanceof Uint8Array) return [value.buffer];
+      return typeof value === "object" && value !== null ? Object.values(value).flatMap(buffersIn) : [];
+    };
+    await fc.assert(
+      fc.property(record, fc.option(bytes(20), { nil: undefined }), (body, result) => {
+        const writes = body.requests.writes.map((write) => ({ ...write, ...(result && { result }) }));
+        const encoded = encodeRecord({ ...body, requests: { ...body.requests, writes } }, testHash);
+        const decoded = decodeRecord(encoded.bytes, testHash);
+        assert.ok(decoded.ok);
+        assert.ok(buffersIn(decoded.value).includes(encoded.bytes.buffer));
+        assert.deepEqual(copyRecord(decoded.value), decoded.value);
+        assert.ok(!buffersIn(copyRecord(decoded.value)).includes(encoded.bytes.buffer));
+      }),
+    );
+  });
+
   it("round-trips through its encoding", async () => {
     await fc.assert(
       fc.property(record, (body) => {
