@@ -82,8 +82,7 @@ function verifyNext({ verifying: round, services, shards }: NodeState, everyMs: 
 
 /** A stopped shard never replies, and its successor may be serving by the next tick. It is scheduled like a new one. */
 export function abortVerify({ verifying: round }: NodeState, fragment: FragmentId): void {
-  if (round.current !== fragment) return;
-  round.current = undefined;
+  if (round.current === fragment) round.current = undefined;
   round.dueTicks.delete(fragment);
 }
 

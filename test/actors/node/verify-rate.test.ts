@@ -50,6 +50,20 @@ describe("background replica comparisons", () => {
     assert.deepEqual(comparisons([75, idle], [10, idle]), [0, 10]);
   });
 
+  it("forget a replica that the node gives up", () => {
+    const state = {
+      config: {},
+      power: { power: {} },
+      verifying: createVerifyRound(),
+      scrub: createScrubRound(),
+      shards: new Map([0, 1].map((fragment) => [fragment, slot])),
+      services: servingAll([0, 1], 0),
+    } as unknown as NodeState;
+    verifyTick(state);
+    unregisterShard(state, 0);
+    assert.deepEqual([...state.verifying.dueTicks.keys()], [1]);
+  });
+
   it("resume, like scrubbing, when a shard is restarted during its turn", () => {
     const state = {
       config: { verify: { bytesPerSecond: 1e9, everyMs: 800 } },
