@@ -55,7 +55,8 @@ export class Instances {
     private readonly sizing: Sizing,
   ) {
     mkdirSync(dirname(instanceFolder(root, shared)), { recursive: true });
-    this.log = new WriteLog(join(root, "log"), (tuning.logFactor * sizing.writeBufferBytes) / segmentsInLog);
+    const segmentBytes = (tuning.logFactor * sizing.writeBufferBytes) / segmentsInLog;
+    this.log = new WriteLog(join(root, "log"), Math.min(segmentBytes, tuning.maxSegmentBytes));
   }
 
   readonly get = (id: number): Instance => this.openOf(id).instance;

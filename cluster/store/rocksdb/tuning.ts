@@ -13,6 +13,8 @@ export const tuning = {
   entryOverheadBytes: 40,
   /** The write log may be this many times as large as the write buffers. */
   logFactor: 2,
+  /** The last segment of the write log stays even if it is flushed, and each start reads it. */
+  maxSegmentBytes: 4 * MiB,
   readaheadBytes: 512 * KiB,
   /** Spans that continue each other for `afterBytes` read twice that far ahead, up to `maxBytes`. */
   longScans: { afterBytes: 128 * KiB, maxBytes: 2 * MiB, maxScans: 256 },

@@ -3,7 +3,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as fc from "fast-check";
-import { type LoggedChange, packChanges, unpackChanges } from "../../../../cluster/store/rocksdb/batch.js";
+import { Batch, type LoggedChange, packChanges, unpackChanges } from "../../../../cluster/store/rocksdb/batch.js";
+import { shared } from "../../../../cluster/store/rocksdb/extents.js";
+import { Instances } from "../../../../cluster/store/rocksdb/instances.js";
+import { sizingFor, tuning } from "../../../../cluster/store/rocksdb/tuning.js";
 import { WriteLog } from "../../../../cluster/store/rocksdb/write-log.js";
 
 const blockBytes = 256 * 1024;
@@ -39,6 +42,19 @@ describe("the write log", () => {
       }),
       { numRuns: 25 },
     );
+  });
+
+  it("is at most one small segment after a clean stop, however much memory the store has", async () => {
+    const instances = new Instances(dir, sizingFor(2 ** 30));
+    await instances.recover(() => new Map());
+    for (let records = 0; records < 20; records++) {
+      const batch = new Batch();
+      batch.put(shared, Uint8Array.of(16), new Uint8Array(1_000_000));
+      await instances.append(batch, new Map(), []);
+      await instances.catchUp();
+    }
+    await instances.close("keep");
+    assert.ok(instances.logBytes < tuning.maxSegmentBytes + 1_001_000, `${instances.logBytes} bytes`);
   });
 
   it("keeps nothing of a record that fails after its first block", async () => {
