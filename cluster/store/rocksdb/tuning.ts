@@ -56,12 +56,17 @@ export function ownInstanceBytes(): number {
   return Number(process.env.FORESHARD_STORE_INSTANCE_BYTES ?? 16 * MiB);
 }
 
+/** Of each cache. Tests with few rows lower this, so that they fill the caches. */
+function maxCacheBytes(): number {
+  return Number(process.env.FORESHARD_STORE_CACHE_BYTES ?? Number.POSITIVE_INFINITY);
+}
+
 /** The write buffers get half of the store's memory, and the caches the rest. */
 export function sizingFor(storeBytes: number): Sizing {
   const writeBufferBytes = Math.min(storeBytes / 2, tuning.maxWriteBufferBytes);
-  const rowCacheBytes = Math.min(storeBytes / 8, tuning.maxRowCacheBytes);
+  const rowCacheBytes = Math.min(storeBytes / 8, tuning.maxRowCacheBytes, maxCacheBytes());
   return {
-    blockCacheBytes: Math.round(storeBytes - writeBufferBytes - rowCacheBytes),
+    blockCacheBytes: Math.min(Math.round(storeBytes - writeBufferBytes - rowCacheBytes), maxCacheBytes()),
     rowCacheBytes,
     writeBufferBytes,
     ownInstanceBytes: ownInstanceBytes(),
