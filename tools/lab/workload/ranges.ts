@@ -130,7 +130,7 @@ async function updateOnce(run: Run, client: Client, table: TestTable, label: str
   let outcome = "ok";
   try {
     const send = () => client.table(table.name).updateRange({ ...options, deadlineMs: pick(random, [300, 3000]) });
-    const { updated } = await run.retry(send, () => run.healthySinceMs);
+    const { updated } = await run.retry(send);
     endMs = run.now();
     run.expect("model", updated <= keys.length, () => `${label} updated ${updated} of ${keys.length} rows`);
     run.overlaps.record("updateRange", [table.name], { startMs, endMs });

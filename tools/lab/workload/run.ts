@@ -128,14 +128,13 @@ export class Run {
     return !this.isStopping;
   }
 
-  /** Repeats `work` while it fails with a temporary error. The timeout begins no earlier than `countsFromMs`. */
-  async retry<T>(work: () => Promise<T>, countsFromMs = (): number => 0): Promise<T> {
+  /** Repeats `work` while it fails with a temporary error. */
+  async retry<T>(work: () => Promise<T>): Promise<T> {
     for (const startMs = this.now(); ; await sleep(300)) {
       try {
         return await work();
       } catch (error) {
-        if (asFault(error).retry === "no" || this.now() > Math.max(startMs, countsFromMs()) + retryTimeoutMs)
-          throw error;
+        if (asFault(error).retry === "no" || this.now() > startMs + retryTimeoutMs) throw error;
       }
     }
   }
