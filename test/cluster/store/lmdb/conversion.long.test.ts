@@ -63,6 +63,14 @@ describe("the conversion of a store from LMDB to RocksDB", function () {
     return store;
   }
 
+  /** No conversion can finish until the entries of this index are deleted. */
+  async function addUnknownEntry(): Promise<void> {
+    const key = indexKey(prefixes[0], 0, Buffer.from("value"), positionOf(1));
+    const earlier = must(await openStore(dir, () => "other"));
+    await durably(earlier, { writes: [{ key, value: Buffer.of() }] });
+    await earlier.close(true);
+  }
+
   /** Leaves a copy that has some of the keys. */
   async function interrupt(): Promise<void> {
     const store = await convert();
@@ -183,10 +191,7 @@ describe("the conversion of a store from LMDB to RocksDB", function () {
 
   it("waits until the entries of an unknown index are deleted", async () => {
     const [workload, random] = [await onLmdb(new Workload(1), 20), seededRandom(1)];
-    const key = indexKey(prefixes[0], 0, Buffer.from("value"), positionOf(1));
-    const earlier = must(await openStore(dir, () => "other"));
-    await durably(earlier, { writes: [{ key, value: Buffer.of() }] });
-    await earlier.close(true);
+    await addUnknownEntry();
     const store = await convert();
     await eventually(() => logged("conversionStarted").length > 0);
     while (workload.commits < 100) await advance(store, workload, random);
@@ -214,6 +219,8 @@ describe("the conversion of a store from LMDB to RocksDB", function () {
     if (typeof disk === "string") assert.fail(disk);
     try {
       const [workload, random] = [await onLmdb(new Workload(1), 200), seededRandom(1)];
+      // The conversion could otherwise finish before the disk is full.
+      await addUnknownEntry();
       const store = await convert();
       await eventually(() => logged("conversionStarted").length > 0);
       await disk.fill();
@@ -224,6 +231,7 @@ describe("the conversion of a store from LMDB to RocksDB", function () {
         store.store.takeIncidents?.().map(({ subtype }) => subtype),
         ["compactionFailed"],
       );
+      store.commit([], [indexRange(prefixes[0], 0)]);
       workload.verify(store.store);
       await disk.free();
       while (!isFinished()) await advance(store, workload, random);
