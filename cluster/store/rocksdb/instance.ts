@@ -40,9 +40,10 @@ export function isDamage(error: unknown): boolean {
 }
 
 /** Applies to all instances that the process opens afterwards. */
-export function configure(blockCacheBytes: number): void {
+export function configure(): void {
   // The default validation takes 2.5 MiB for each instance.
-  RocksDatabase.config({ blockCacheSize: blockCacheBytes, occValidation: "serial" });
+  RocksDatabase.config({ occValidation: "serial" });
+  if (registryStatus().length === 0) RocksDatabase.config({ blockCacheSize: tuning.blockCache.minBytes });
 }
 
 export function instanceFolder(root: string, id: number): string {
@@ -260,9 +261,19 @@ export class Instance {
     for (let writes = 0; writes < 2; writes++) this.markApplied(this.applied);
   }
 
+  /** All stores of a process share the cache, so none may shrink it. */
+  growBlockCache(bytes: number): void {
+    const capacity = this.db.getDBIntProperty("rocksdb.block-cache-capacity") ?? 0;
+    if (bytes > capacity) RocksDatabase.config({ blockCacheSize: bytes });
+  }
+
   get fileBytes(): number {
-    const sizes = ["rocksdb.live-sst-files-size", "rocksdb.live-blob-file-size"];
-    return sizes.reduce((sum, name) => sum + (this.db.getDBIntProperty(name) ?? 0), 0);
+    return this.blockBytes + (this.db.getDBIntProperty("rocksdb.live-blob-file-size") ?? 0);
+  }
+
+  /** The files without the large values, which are never in the block cache. */
+  get blockBytes(): number {
+    return this.db.getDBIntProperty("rocksdb.live-sst-files-size") ?? 0;
   }
 
   /** Large values that were replaced or deleted. RocksDB itself rewrites only the oldest quarter of their files. */

@@ -104,6 +104,7 @@ export class Instances {
       if (applied < written) throw new Damage(`instance ${id} ends before record ${written}`);
       if (Math.floor(applied) > this.log.last) throw new Damage("the end of the write log is missing");
     }
+    this.growBlockCache();
     // Reads will assume that a small store is cached.
     if (this.sum((id) => this.bytesOf(id)) <= tuning.cachedStoreBytes)
       for (const { instance } of this.open.values())
@@ -331,6 +332,13 @@ export class Instances {
       open.flushing.splice(open.flushing.indexOf(flushed), 1);
     }
     this.trimLog();
+    this.growBlockCache();
+  }
+
+  /** The cache keeps the blocks of deleted files until it is full, so it would waste any room that the files cannot use. */
+  private growBlockCache(): void {
+    const usefulBytes = tuning.blockCache.perFileByte * this.sum((id) => this.get(id).blockBytes);
+    this.get(shared).growBlockCache(Math.min(usefulBytes, this.sizing.maxBlockCacheBytes));
   }
 
   private trimLog(): void {

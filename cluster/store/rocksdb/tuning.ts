@@ -9,6 +9,8 @@ export const tuning = {
   maxWriteBufferBytes: 512 * MiB,
   /** A larger one would stall the event loop when its hash table grows. */
   maxRowCacheBytes: 64 * MiB,
+  /** The block cache holds uncompressed blocks, so it gets a multiple of the files' size. */
+  blockCache: { minBytes: 2 * MiB, perFileByte: 4 },
   /** The memory that a buffered write takes in addition to its key and value. */
   entryOverheadBytes: 40,
   /** The write log may be this many times as large as the write buffers. */
@@ -38,7 +40,7 @@ export const tuning = {
 } as const;
 
 export interface Sizing {
-  readonly blockCacheBytes: number;
+  readonly maxBlockCacheBytes: number;
   readonly rowCacheBytes: number;
   /** For all instances together. */
   readonly writeBufferBytes: number;
@@ -56,17 +58,12 @@ export function ownInstanceBytes(): number {
   return Number(process.env.FORESHARD_STORE_INSTANCE_BYTES ?? 16 * MiB);
 }
 
-/** Of each cache. Tests with few rows lower this, so that they fill the caches. */
-function maxCacheBytes(): number {
-  return Number(process.env.FORESHARD_STORE_CACHE_BYTES ?? Number.POSITIVE_INFINITY);
-}
-
 /** The write buffers get half of the store's memory, and the caches the rest. */
 export function sizingFor(storeBytes: number): Sizing {
   const writeBufferBytes = Math.min(storeBytes / 2, tuning.maxWriteBufferBytes);
-  const rowCacheBytes = Math.min(storeBytes / 8, tuning.maxRowCacheBytes, maxCacheBytes());
+  const rowCacheBytes = Math.min(storeBytes / 8, tuning.maxRowCacheBytes);
   return {
-    blockCacheBytes: Math.min(Math.round(storeBytes - writeBufferBytes - rowCacheBytes), maxCacheBytes()),
+    maxBlockCacheBytes: Math.round(storeBytes - writeBufferBytes - rowCacheBytes),
     rowCacheBytes,
     writeBufferBytes,
     ownInstanceBytes: ownInstanceBytes(),

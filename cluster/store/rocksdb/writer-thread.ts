@@ -62,7 +62,7 @@ export function open(options: { readonly dir: string; readonly sizing: Sizing })
   ({ dir } = options);
   return attempt(async () => {
     const { sizing } = options;
-    configure(sizing.blockCacheBytes);
+    configure();
     rmSync(transfersIn(dir), { recursive: true, force: true });
     mkdirSync(transfersIn(dir), { recursive: true });
     instances = new Instances(rootIn(dir), sizing);

@@ -55,8 +55,6 @@ export interface TrialClusterOptions extends NodeLimits {
   readonly startScript?: string | undefined;
   /** Added to NODE_OPTIONS, so that they also apply to the hosts. */
   readonly inheritedOptions?: readonly string[];
-  /** Additional variables for all processes of the cluster. */
-  readonly environment?: Readonly<Record<string, string>>;
   /** A module that every process of the cluster imports first. */
   readonly preloadedModule?: URL;
 }
@@ -189,12 +187,7 @@ export class TrialCluster {
     const child = spawn(process.execPath, [startScript, ...this.commandLine(readyFile)], {
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,
-      env: {
-        ...process.env,
-        ...this.options.environment,
-        ...memoryVariable(this.options),
-        NODE_OPTIONS: inherited.join(" ").trim(),
-      },
+      env: { ...process.env, ...memoryVariable(this.options), NODE_OPTIONS: inherited.join(" ").trim() },
     });
     const log = createWriteStream(this.logFile, { flags: "a" });
     child.stdout.pipe(log, { end: false });

@@ -34,8 +34,6 @@ export async function openTestbed(cleanup: Cleanup): Promise<Testbed> {
     more: ["--routers", "2", "--log-groups", String(logGroups)],
     // V8 resizes a larger young generation by more than the growth that the check allows.
     inheritedOptions: ["--max-semi-space-size=4"],
-    // The block cache keeps the blocks of deleted files until it is full, which would take hours at its usual size.
-    environment: { FORESHARD_STORE_CACHE_BYTES: String(2 * 1024 * 1024) },
     preloadedModule: new URL("collect-garbage.js", import.meta.url),
   });
   const db = await cluster.client(cleanup);
