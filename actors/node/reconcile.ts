@@ -22,6 +22,7 @@ import {
   isRowKey,
   metadataKey,
   metadataRange,
+  tableOfPrefix,
   tablePrefix,
   windowRange,
 } from "../../src/data/fragment/layout.js";
@@ -85,7 +86,11 @@ function isReconcileAgain(effect: Effect): boolean {
   return effect.kind === "tell" && "kind" in effect.message && effect.message.kind === "reshaped";
 }
 
-function takeIndexes({ services, wiring }: NodeState, { partition, tables }: ClusterView): void {
+export function takeIndexes({ services, wiring }: NodeState, { partition, tables }: ClusterView): void {
+  for (const prefix of services.indexes.prefixes()) {
+    const table = tableOfPrefix(prefix);
+    if (table.partition === partition && !tables.has(table.tableId)) services.indexes.define(prefix, undefined);
+  }
   for (const { id, indexes = [] } of tables.values()) {
     const prefix = tablePrefix(partition, id);
     const kept = indexes.filter(({ refused }) => refused === undefined);

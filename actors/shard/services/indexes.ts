@@ -33,6 +33,11 @@ export class NodeIndexes {
     else this.byPrefix.set(prefix, indexes);
   }
 
+  /** Of the tables that have indexes. */
+  prefixes(): Iterable<number> {
+    return this.byPrefix.keys();
+  }
+
   /** Table prefixes that may have orphaned index entries, and the fragment that sweeps each (0 if none). */
   get sweeps(): ReadonlyMap<number, FragmentId> {
     return this.sweepers;

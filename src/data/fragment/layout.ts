@@ -87,6 +87,11 @@ export function tablePrefix(partition: number, tableId: number): number {
   return firstTablePrefix + tableId * limits.controlPartitions + partition;
 }
 
+export function tableOfPrefix(prefix: number): { readonly partition: number; readonly tableId: number } {
+  const number = prefix - firstTablePrefix;
+  return { partition: number % limits.controlPartitions, tableId: Math.floor(number / limits.controlPartitions) };
+}
+
 /** The LSN of a request window entry, which is the last eight bytes of its key. */
 export function lsnOfWindowKey(key: Bytes): number {
   const view = new DataView(key.buffer, key.byteOffset, key.byteLength);
