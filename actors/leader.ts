@@ -314,6 +314,9 @@ function onNotStored(state: LeaderState, result: AppendResult, context: Context)
 
 function takeLeadership(state: LeaderState, { nowMs }: Context): Effects {
   state.leadership = { kind: "leading", sinceMs: nowMs };
+  // Heartbeats were ignored during the election, which may have taken longer than a lease.
+  for (const { id, state: known } of state.tail.view.nodes.values())
+    if (known === "up") state.sessions.expect(id, nowMs);
   // Take an early snapshot of the state with which this term begins.
   state.snapshotAtMs = nowMs - leaderTuning.snapshotPauseMs + leaderTuning.firstSnapshotMs;
   state.balanceAtMs = nowMs + state.config.timing.nodeLeaseMs;

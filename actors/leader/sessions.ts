@@ -59,7 +59,7 @@ export interface Sessions {
   renew(heartbeat: Heartbeat, nowMs: number): Session;
   /** Extends the lease of a node whose state has not changed. */
   extend(session: Session, nowMs: number): void;
-  /** Gives a process that is being recorded as up time to request its first lease. */
+  /** Gives a process that is recorded as up time to request its first lease of this term. */
   expect(node: NodeId, nowMs: number): void;
   leaseUntilMs(node: NodeId): number;
   /** When the last lease of an earlier term expires. */
@@ -123,7 +123,7 @@ export function createSessions(
     extend,
     inheritedUntilMs,
     expect(node, nowMs) {
-      expectedUntilMs.set(node, endOf(nowMs, lengths().grantedMs));
+      expectedUntilMs.set(node, Math.max(expectedUntilMs.get(node) ?? 0, endOf(nowMs, lengths().grantedMs)));
     },
     leaseUntilMs: (node) =>
       Math.max(inheritedUntilMs(), expectedUntilMs.get(node) ?? 0, sessions.get(node)?.leaseUntilMs ?? 0),

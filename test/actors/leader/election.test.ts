@@ -99,6 +99,23 @@ describe("leader election", () => {
     assert.ok(tookMs < timing.leaderLeaseMs / 2, `took ${tookMs} ms`);
   });
 
+  it("marks only silent nodes down after an election that took longer than their lease", () => {
+    const sim = new Sim();
+    for (const member of ["c1", "c2"]) sim.startMember(member);
+    const nodes = ["n1", "n2", "n3"].map((id) => sim.startNode(id));
+    sim.until("leases", () => nodes.every((node) => node.holdsLease()));
+    sim.ledgerDelayMs = 2 * timing.nodeLeaseMs;
+    for (const node of nodes.slice(2)) node.alive = false;
+    sim.kill(sim.elected()[0] ?? "");
+    sim.until("a second leader", () => sim.elected().length === 2);
+    sim.ledgerDelayMs = 0;
+    sim.pass(5 * timing.nodeLeaseMs);
+    assert.deepEqual(
+      sim.ledgerEvents().flatMap((event) => (event.kind === "nodeDown" ? [event.node] : [])),
+      ["n3"],
+    );
+  });
+
   it("releases the lease on a graceful stop", () => {
     const sim = new Sim();
     sim.startMember("c1");

@@ -185,7 +185,7 @@ class Host implements World {
         if (this.cut)
           return this.later({ kind: "appended", ticket, outcome: { kind: "unknown" } }, timing.appendTimeoutMs);
         sim.appends.push(log.stream);
-        sim.after(sim.appendMs, () => {
+        sim.after(sim.appendMs + (log.stream === streams.lease ? 0 : sim.ledgerDelayMs), () => {
           const outcome = store.append(log.stream, log.subject, bytes, expectedSeq);
           this.later({ kind: "appended", ticket, outcome });
         });
@@ -279,6 +279,8 @@ export class Sim {
   survey: VersionSurvey = { readers: [], requiredVersion: protocolVersion };
   /** Network delay of an append. */
   appendMs = 1;
+  /** Added to the appends that do not renew the leader's lease. */
+  ledgerDelayMs = 0;
   /** Streams of all appends sent so far. */
   readonly appends: string[] = [];
   readonly reads: string[] = [];
