@@ -23,6 +23,7 @@ export function assignmentOf(state: NodeState, view: ClusterView, fragment: Frag
     activatedLsn: fragment.activatedLsn,
     peers,
     livePeers: peers.filter((node) => view.nodes.get(node)?.state === "up"),
+    downPeers: peers.filter((node) => view.nodes.get(node)?.state === "down"),
     copyDeadlineMs: copyDeadlineOf(state, view, fragment),
     sparse: sparseOf(state, view, fragment),
     pair: pairOf(view, fragment),
@@ -99,6 +100,7 @@ export function sameAssignment(a: Assignment, b: Assignment): boolean {
     a.copyDeadlineMs === b.copyDeadlineMs &&
     sameNodes(a.peers, b.peers) &&
     sameNodes(a.livePeers, b.livePeers) &&
+    sameNodes(a.downPeers ?? [], b.downPeers ?? []) &&
     a.sparse?.sources.join() === b.sparse?.sources.join() &&
     a.pair?.move === b.pair?.move &&
     a.reshaped === b.reshaped &&

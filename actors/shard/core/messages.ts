@@ -106,6 +106,8 @@ export interface Assignment {
   readonly activatedEpoch?: number;
   /** Peers that are up. A primary queries them before it opens. */
   readonly livePeers: readonly NodeId[];
+  /** Peers that are down, and have not been removed from the cluster. */
+  readonly downPeers?: readonly NodeId[];
   /** All other replicas' nodes. */
   readonly peers: readonly NodeId[];
   /** Wall-clock deadline for the copy to this node; absent or 0 for none. */

@@ -4,6 +4,7 @@
 // - The first record of epoch e is in the log, which fences out older primaries (I3).
 // - No queried peer is ahead. Data that the log lost (bit rot, an older disk, a deleted stream) is copied from the most
 //   advanced replica, followed by a `rebase` record. If no replica has it, the fragment stays closed and reports it.
+//   It also does so while a replica that may have more is down.
 // A partially copied replica can open once it has applied the log, but cannot be copied. If it alone has some records,
 // promotion of another replica waits until it is complete.
 
@@ -279,6 +280,11 @@ function openAt(
   const { replica, assignment } = state;
   if (replica.lsn < assignment.activatedLsn) return waitForPeers(state, mode);
   if (replica.lsn > tail.lsn) {
+    const absent = peersWithUnknownWrites(state, mode).join(", ");
+    if (absent !== "") {
+      const why = `the log has lost records, and ${absent} may have later writes than the replica on ${state.config.node}`;
+      return stuck(state, mode, "logGap", `${why}; start ${absent}, or give those writes up with foreshard remove`);
+    }
     incident(
       state,
       "logRegressed",
@@ -408,6 +414,14 @@ function mark(
 function newestEpoch(state: WithReplication, mode: Opening, tail: Tail): number {
   const peers = [...mode.positions.values()].map(({ epoch }) => epoch);
   return Math.max(tail.epoch, state.replica.epoch, logProgress(state).promisedEpoch, ...peers);
+}
+
+/**
+ * The peers that may have acknowledged writes that the log has lost. A primary that has served this epoch has all of them
+ * itself, and a forced recovery gives them up.
+ */
+function peersWithUnknownWrites({ assignment, replica }: WithReplication, { epoch }: Opening): readonly NodeId[] {
+  return replica.epoch === epoch || mayHaveLostWrites(replica.epoch, epoch) ? [] : (assignment.downPeers ?? []);
 }
 
 /** Whether only a partially copied peer has records that the log lost. It must be complete before it can be copied. */

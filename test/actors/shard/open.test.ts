@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { skippedEpochs } from "../../../src/base/kernel/lost-versions.js";
 import { FakeLog, fragment, get, Node, put, servingAlone } from "./replica-world.js";
 
 /** `n1` served epoch 1 and has failed. `n2` and `n3` have its writes. */
@@ -141,6 +142,50 @@ describe("shard: opening", () => {
     n3.tell({ kind: "logShaken" });
     n3.tail();
     assert.deepEqual([n3.state, n3.lsn, n3.sees("b")], ["following", n2.lsn, { n: 2 }]);
+  });
+
+  describe("on a truncated log while a peer is down", () => {
+    function truncated(epoch = 2): ReturnType<typeof orphaned> {
+      const world = orphaned();
+      world.n1.exec(put("late", 3));
+      world.log.lose(3);
+      world.n2.assign(epoch, "n2", [], { down: ["n1"] });
+      return world;
+    }
+
+    it("stays closed until the peer returns with the writes that only it has", () => {
+      const { n1, n2 } = truncated();
+      assert.deepEqual([n2.state, n2.incidents], ["faulted", ["logGap refused"]]);
+      assert.match(n2.services.reports.incidents[0]?.note ?? "", /n1 may have later writes.*foreshard remove/);
+      n1.assign(2, "n2", ["n2"]);
+      n2.assign(2, "n2", ["n1"]);
+      for (let round = 0; round < 10; round++) {
+        n2.pass(100);
+        n2.letAnswer(n1);
+      }
+      assert.deepEqual([n2.state, n2.sees("late")], ["serving", { n: 3 }]);
+    });
+
+    it("opens once the peer's node has been removed", () => {
+      const { n2 } = truncated();
+      n2.assign(2, "n2", [], { all: ["n1"] });
+      n2.pass(1000);
+      assert.deepEqual([n2.state, n2.sees("b")], ["serving", { n: 2 }]);
+    });
+
+    it("opens after a forced recovery", () => {
+      assert.equal(truncated(1 + skippedEpochs).n2.state, "serving");
+    });
+
+    it("continues if it has acknowledged all writes itself", () => {
+      const { log, n1 } = orphaned();
+      n1.assign(1, "n1", [], { down: ["n2"] });
+      log.lose(2);
+      n1.exec(put("c", 3));
+      n1.pass(1000);
+      assert.deepEqual([n1.state, n1.sees("b")], ["serving", { n: 2 }]);
+      assert.ok(n1.incidents.includes("logRegressed healed"));
+    });
   });
 
   for (const clusterVersion of [4, 5])

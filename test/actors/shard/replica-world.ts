@@ -451,6 +451,7 @@ export class Node implements World {
     options: {
       activatedLsn?: number;
       all?: readonly string[];
+      down?: readonly string[];
       sources?: readonly string[];
       splitAt?: string;
       reshaped?: boolean;
@@ -463,7 +464,8 @@ export class Node implements World {
       primary,
       activatedLsn: options.activatedLsn ?? 0,
       livePeers: live,
-      peers: options.all ?? live,
+      downPeers: options.down ?? [],
+      peers: options.all ?? [...live, ...(options.down ?? [])],
       ...(options.reshaped === undefined ? {} : { reshaped: options.reshaped }),
       sparse: options.sources === undefined ? undefined : { sources: options.sources },
       clusterVersion: options.clusterVersion ?? protocolVersion,
