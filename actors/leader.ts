@@ -119,6 +119,7 @@ function initialState(config: LeaderConfig, { hash, logSpace }: LeaderWiring): L
     dirty: false,
     balanceAtMs: 0,
     repairAtMs: 0,
+    retryClosedAtMs: 0,
     snapshotAtMs: 0,
     appendedAtMs: 0,
     tickedAtMs: 0,

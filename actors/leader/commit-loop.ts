@@ -63,7 +63,7 @@ interface Drafted extends CarriedOut {
 
 /** The raise waits for every node to return or be removed. A primary's restart is noticed only as its node returns. */
 function draftBeforeRaise(state: LeaderState, draft: Draft, context: Context): Drafted {
-  const more = movePrimaries(state, draft, recordMembers(state, draft, context));
+  const more = movePrimaries(state, draft, recordMembers(state, draft, context), context);
   const commands = carryOutCommands(state, draft, context);
   recordUnreadable(draft, context);
   return { ...commands, more: more || commands.full };
@@ -73,7 +73,7 @@ function draftChanges(state: LeaderState, draft: Draft, context: Context): Draft
   const lease = leaseChange(state.config, draft.view, context.nowMs >= state.sessions.inheritedUntilMs());
   if (lease !== undefined) draft.emit(lease);
   const returns = recordMembers(state, draft, context);
-  let more = movePrimaries(state, draft, returns);
+  let more = movePrimaries(state, draft, returns, context);
   const commands = carryOutCommands(state, draft, context);
   more = commands.full || recordReports(state, draft) || more;
   advanceMoves(state, draft, context);

@@ -2,6 +2,7 @@
 // - Every change starts a new epoch. A live predecessor remains a replica until the successor, which must fence it, is
 //   activated (I7).
 // - Only a ready replica is chosen.
+// - Replicas that all fail to open a fragment take turns, with a pause.
 // - A planned handover waits briefly while the successor warms its cache (`moves/warming.ts`).
 
 import type { Context } from "../../src/base/kernel/context.js";
@@ -45,13 +46,16 @@ type Cause =
   | "balance";
 
 /** Returns true if more changes remain for the next record. */
-export function movePrimaries(state: LeaderState, draft: Draft, returns: Returns): boolean {
+export function movePrimaries(state: LeaderState, draft: Draft, returns: Returns, { nowMs }: Context): boolean {
+  const mayRetry = nowMs >= state.retryClosedAtMs;
   const counts = countsOf(draft.view);
   const causes = new Map<Cause, Change[]>();
   let left = leaderTuning.primaryChangesAtOnce;
   for (const fragment of draft.view.fragments.values()) {
     const cause = causeToMove(state, draft, returns, fragment);
-    if (cause === undefined || (left <= 0 && cause !== "restarted" && cause !== "storeReplaced")) continue;
+    if (cause === undefined) continue;
+    const isRetry = cause === "faulted" && fragment.epoch - fragment.activatedEpoch >= fragment.replicas.length;
+    if (isRetry ? !mayRetry : left <= 0 && cause !== "restarted" && cause !== "storeReplaced") continue;
     if (cause === "draining" && !isHandoverDue(draft, fragment, counts)) continue;
     const primary = successor(state, draft, fragment, counts, cause, returns);
     if (primary === undefined) continue;
@@ -62,7 +66,8 @@ export function movePrimaries(state: LeaderState, draft: Draft, returns: Returns
     const changes = causes.get(cause) ?? [];
     changes.push({ fragment: fragment.id, epoch, primary });
     causes.set(cause, changes);
-    left--;
+    if (isRetry) state.retryClosedAtMs = nowMs + leaderTuning.retryClosedMs;
+    else left--;
   }
   for (const [cause, changes] of causes) draft.emit({ kind: "primariesChanged", changes, cause });
   refill(state, draft, returns);

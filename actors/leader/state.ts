@@ -123,6 +123,8 @@ export interface LeaderState {
   dirty: boolean;
   balanceAtMs: number;
   repairAtMs: number;
+  /** When the fragments that no replica could open next get another primary. */
+  retryClosedAtMs: number;
   /** When the sizes of tables are next compared with their history. */
   sizesAtMs?: number;
   /** The sizes of all tables at the last two multiples of `latelyMs`, the older first. */

@@ -32,6 +32,8 @@ export const leaderTuning = {
   /** Maximum changes per record. Restarts are exempt, because this record may let their node get a lease. */
   primaryChangesAtOnce: 2000,
   balancePauseMs: 1000,
+  /** The pause between primaries of a fragment that none of its replicas could open. Each keeps trying meanwhile. */
+  retryClosedMs: 5000,
   /** Minimum uptime before a node receives primaries for balance, which excludes flapping nodes. */
   minUptimeMs: 3000,
   /** The same for a node that was cut off. Its NATS server may cause an election, during which no primary can open. */
