@@ -4,12 +4,16 @@ import type { FragmentId } from "../../src/base/names/subjects.js";
 import { type MergedFragment, mergedInto } from "../../src/control/ledger/lineage.js";
 import { logLocationOf } from "../../src/control/ledger/log-moves.js";
 import type { MovePhase } from "../../src/control/ledger/move.js";
-import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
+import type { ClusterView, FragmentView, NodeView } from "../../src/control/ledger/view.js";
 import { replicaSetId } from "../../src/replication/log/replica-set.js";
 import type { Assignment } from "../shard/core/messages.js";
 import type { NodeState } from "./state.js";
 
 const sparsePhases: ReadonlySet<MovePhase> = new Set(["copying", "handingOver", "pulling"]);
+
+function isAwaited(node: NodeView | undefined): boolean {
+  return node?.state === "down" && node.bootCount > 0;
+}
 
 export function assignmentOf(state: NodeState, view: ClusterView, fragment: FragmentView): Assignment {
   const peers = fragment.replicas.map(({ node }) => node).filter((node) => node !== state.config.id);
@@ -23,7 +27,7 @@ export function assignmentOf(state: NodeState, view: ClusterView, fragment: Frag
     activatedLsn: fragment.activatedLsn,
     peers,
     livePeers: peers.filter((node) => view.nodes.get(node)?.state === "up"),
-    downPeers: peers.filter((node) => view.nodes.get(node)?.state === "down"),
+    downPeers: peers.filter((node) => isAwaited(view.nodes.get(node))),
     copyDeadlineMs: copyDeadlineOf(state, view, fragment),
     sparse: sparseOf(state, view, fragment),
     pair: pairOf(view, fragment),

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { defaultTiming } from "../../src/base/config/limits.js";
 import { type Fields, fieldsOf } from "../../src/base/kernel/fields.js";
-import { subjects } from "../../src/base/names/subjects.js";
+import { streams, subjects } from "../../src/base/names/subjects.js";
 import { Outage } from "../actors/leader/recovery/outage.js";
 import { logServer } from "../sim/log.js";
 
@@ -67,6 +67,63 @@ describe("the manual on failures", function () {
     cluster.admin("removeNode", { node: primary });
     assert.equal((cluster.admin("nodes").nodes as Fields[]).length, 3);
     cluster.assertRecovered();
+  });
+
+  describe("when the log has lost records, and the only replica with the last write is down", () => {
+    beforeEach(() => {
+      cluster = new Outage({ nodes: 4 });
+      cluster.fill("t", 3);
+      cluster.pass(1000);
+    });
+
+    /** Returns that replica's node, once the cluster has had time to rebuild its replicas on the spare node. */
+    function loseLogAndPrimary(): string {
+      const { primary, epoch } = cluster.fragment("t");
+      const { network, log } = cluster.world;
+      for (const node of ["n1", "n2", "n3", "n4"]) if (node !== primary) network.block(logServer, node);
+      cluster.fill("t", 1);
+      cluster.pass(100);
+      cluster.disk(primary).flush();
+      cluster.stop("crash", primary);
+      log.loseTail(streams.log(0), 2);
+      network.heal();
+      cluster.pass(60_000);
+      assert.ok(cluster.fragment("t").epoch - epoch < 20, "the replicas take turns slowly");
+      assert.notEqual(query("get", { key: "0-t-0", deadlineMs: 500 }).fault, undefined);
+      assert.match(cluster.incidents().join(), /logGap/);
+      return primary;
+    }
+
+    it("keeps the fragment closed until the node returns, and loses nothing", () => {
+      const node = loseLogAndPrimary();
+      cluster.start(node);
+      cluster.assertRecovered();
+    });
+
+    it("also waits for a node that has returned since a forced recovery gave it up", () => {
+      const { id, primary: node } = cluster.fragment("t");
+      cluster.stop("cleanly");
+      cluster.loseNats();
+      cluster.start("c1", "r1", ...["n1", "n2", "n3", "n4"].filter((other) => other !== node));
+      cluster.untilState("waiting");
+      cluster.admin("recover", { from: "nodes" });
+      cluster.assertRecovered();
+      cluster.start(node);
+      cluster.pass(5000);
+      cluster.admin("move", { table: "t", fragment: id, to: node });
+      cluster.until("the handover", () => cluster.fragment("t").primary === node);
+      cluster.pass(3000);
+      cluster.fill("t", 2);
+      cluster.pass(1000);
+      assert.equal(loseLogAndPrimary(), node);
+    });
+
+    it("opens the fragment without that write once the node is removed", () => {
+      const node = loseLogAndPrimary();
+      cluster.admin("removeNode", { node });
+      cluster.put("t", "after", 1, { deadlineMs: 9000 });
+      assert.deepEqual(cluster.scan("t"), ["0-t-0", "1-t-1", "2-t-2", "after"]);
+    });
   });
 
   it("refills a replaced disk, which can then serve alone", () => {

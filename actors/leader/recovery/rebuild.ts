@@ -19,6 +19,9 @@ const margins = {
   known: { seq: 1000, epochs: 1, tables: 0, fragments: 0 },
 } as const;
 
+/** Replaces the process of a node whose writes are given up, so that the node is recorded again if it returns. */
+const forgottenProcess = { incarnation: "missing", bootCount: 0 } as const;
+
 /**
  * Continues `view` far beyond `usedSeq`, in a history that excludes the records in between. The history's id derives
  * from the view, so that two leaders that make the same repair do not fork the ledger.
@@ -60,7 +63,9 @@ export function rebuiltView({ ledger, source, reports, isForced, incident }: Reb
   }
   const usedSeq = ledger.seq + Math.max(source.seq, ...reports.map(({ marks }) => marks?.point.seq ?? 0)) + margin.seq;
   view.recoveredSeq = usedSeq + margins.known.seq;
-  // All nodes are up from the start, so that each primary looks for the most complete replica among all of them.
+  if (isForced)
+    for (const node of view.nodes.values()) if (view.held.has(node.id)) Object.assign(node, forgottenProcess);
+  // All running nodes are up from the start, so that each primary looks for the most complete replica among all of them.
   for (const { node, storeId, marks, incarnation, bootCount, protocolVersion } of reports)
     if (view.nodes.get(node)?.storeId === storeId && standingOf(marks, view) === "member")
       applyEvent(view, { kind: "nodeUp", node, incarnation, bootCount, protocolVersion });

@@ -106,7 +106,7 @@ export interface Assignment {
   readonly activatedEpoch?: number;
   /** Peers that are up. A primary queries them before it opens. */
   readonly livePeers: readonly NodeId[];
-  /** Peers that are down, and have not been removed from the cluster. */
+  /** Peers that are down, unless their writes were given up by their removal or by a forced recovery. */
   readonly downPeers?: readonly NodeId[];
   /** All other replicas' nodes. */
   readonly peers: readonly NodeId[];

@@ -416,12 +416,9 @@ function newestEpoch(state: WithReplication, mode: Opening, tail: Tail): number 
   return Math.max(tail.epoch, state.replica.epoch, logProgress(state).promisedEpoch, ...peers);
 }
 
-/**
- * The peers that may have acknowledged writes that the log has lost. A primary that has served this epoch has all of them
- * itself, and a forced recovery gives them up.
- */
+/** The peers that may have acknowledged writes that the log has lost. A primary that has served this epoch has them all. */
 function peersWithUnknownWrites({ assignment, replica }: WithReplication, { epoch }: Opening): readonly NodeId[] {
-  return replica.epoch === epoch || mayHaveLostWrites(replica.epoch, epoch) ? [] : (assignment.downPeers ?? []);
+  return replica.epoch === epoch ? [] : (assignment.downPeers ?? []);
 }
 
 /** Whether only a partially copied peer has records that the log lost. It must be complete before it can be copied. */

@@ -24,6 +24,7 @@ export interface NodeView {
   zone: string;
   weight: number;
   storeId: string;
+  /** 0 if the node has never run, or has been missing since a forced recovery. No primary waits for its writes then. */
   bootCount: number;
   /** The node's current or most recent process. */
   incarnation: string;

@@ -18,6 +18,12 @@ import { World } from "../../sim/world.js";
 
 type Fields = Readonly<Record<string, unknown>>;
 
+interface FragmentLine {
+  readonly id: number;
+  readonly epoch: number;
+  readonly primary: string;
+}
+
 export const nodes = ["n1", "n2", "n3"] as const;
 const defaultShape: Shape = {
   ...{ nodes: 3, routers: 1, control: 1, partitions: 1, logGroups: 1, timing: defaultTiming },
@@ -86,8 +92,8 @@ export class SmallCluster {
     return (succeeded(this.request(subjects.query(table, "get"), { key })).row as Fields | null)?.doc;
   }
 
-  fragment(table: string, index = 0): { readonly id: number; readonly primary: string } {
-    const found = (this.admin("fragments", { table }).fragments as { id: number; primary: string }[])[index];
+  fragment(table: string, index = 0): FragmentLine {
+    const found = (this.admin("fragments", { table }).fragments as FragmentLine[])[index];
     assert.ok(found !== undefined);
     return found;
   }

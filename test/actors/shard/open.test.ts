@@ -173,8 +173,8 @@ describe("shard: opening", () => {
       assert.deepEqual([n2.state, n2.sees("b")], ["serving", { n: 2 }]);
     });
 
-    it("opens after a forced recovery", () => {
-      assert.equal(truncated(1 + skippedEpochs).n2.state, "serving");
+    it("stays closed however many primaries have tried to open it", () => {
+      assert.equal(truncated(1 + skippedEpochs).n2.state, "faulted");
     });
 
     it("continues if it has acknowledged all writes itself", () => {
