@@ -100,7 +100,8 @@ export function loadFindings(loaded: Loaded, { rows, nodeMemory }: LargeOptions)
   const [jsonBytes, bulkRate] = [jsonBytesOf(rows), (1000 * (rows - inserts)) / bulk.cost.ms];
   const exceedsMemory = (kind: typeof target, what: string, bytes: number, min: number): Finding => {
     const times = bytes / nodeMemory / 2 ** 20;
-    const remedy = times < min ? `; use --rows ${Math.ceil((rows * min) / times)}` : "";
+    // The size of a store varies with the state of its compaction, so the advice adds a tenth.
+    const remedy = times < min ? `; use --rows ${Math.ceil((1.1 * rows * min) / times)}` : "";
     return kind(`${what} ${min} times a node's memory`, `${times.toFixed(1)} times${remedy}`, times >= min);
   };
   return [
