@@ -93,7 +93,8 @@ export class Services extends ScriptedClients {
         if (!isSettled && tries > 0) return this.connection.after(thinkMs, () => this.countNotes(tries - 1));
         this.busy--;
         if (rows === undefined || quota.group === undefined) return;
-        if (!isSettled) this.violations.push(`a tenant has ${rows} rows, and the cluster counts ${String(used)}`);
+        const count = `${String(used)}${quota.isCounted === true ? "" : " so far"}`;
+        if (!isSettled) this.violations.push(`a tenant has ${rows} rows, and the cluster counts ${count}`);
         if (rows > quotaRows + maxExcessRows)
           this.violations.push(`a tenant has ${rows} rows, and its quota is ${quotaRows}`);
       });
