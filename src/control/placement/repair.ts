@@ -4,7 +4,8 @@
 //   its epoch is activated: until then the new primary must be able to query its predecessor (I7).
 // - Briefly unavailable replicas are not replaced, since a restarted node returns with its data.
 // - During a move, source and destination count as one replica, and no replica of the fragment is removed.
-// - A draining node is emptied by moves. Its replica is dropped only if no node can take it and enough are ready.
+// - A draining node is emptied by moves. Its replica is dropped only if no node can take it and enough others are
+//   ready on nodes that are up.
 // - At most `inFlight` replicas are being filled on a node at a time.
 
 import type { FragmentId, NodeId } from "../../base/names/subjects.js";
@@ -148,6 +149,9 @@ function surplusReplica(
 ): ReplicaView | undefined {
   if (fragment.activatedEpoch !== fragment.epoch) return undefined;
   const ready = stay.filter(({ state }) => state === "ready");
+  const isDown = ({ node }: ReplicaView): number => Number(view.nodes.get(node)?.state !== "up");
+  // A node that has just gone down may have lost its disk.
+  const live = ready.filter((replica) => !isDown(replica));
   const others = fragment.replicas.filter(({ node }) => node !== fragment.primary);
   const going = others.find((replica) => {
     if (stay.includes(replica)) return false;
@@ -155,14 +159,13 @@ function surplusReplica(
     // nowhere to go, subject to `minReplicas`.
     const known = view.nodes.get(replica.node);
     const enough = known === undefined || known.draining ? Math.min(wanted, Math.max(minReplicas, eligible)) : wanted;
-    return ready.length >= enough;
+    return live.length >= enough;
   });
   if (going !== undefined) return going;
   if (stay.length <= wanted || ready.length < wanted) return undefined;
   const filling = others.find(({ node, state }) => state === "joining" && stay.some((kept) => kept.node === node));
   if (filling !== undefined) return filling;
   const zoneOf = ({ node }: ReplicaView): string | undefined => view.nodes.get(node)?.zone;
-  const isDown = ({ node }: ReplicaView): number => Number(view.nodes.get(node)?.state !== "up");
   const inZone = (replica: ReplicaView): number => stay.filter((other) => zoneOf(other) === zoneOf(replica)).length;
   const held = ({ node }: ReplicaView): number => countOn(counts, node).replicas;
   return others

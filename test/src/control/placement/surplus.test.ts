@@ -29,13 +29,21 @@ const altered = (replicas: number): LedgerEvent => ({ kind: "tableAltered", tabl
 
 function removedFrom(view: ClusterView): readonly string[] {
   const ring = createRing(
-    [...view.nodes.values()].filter(({ state }) => state === "up"),
+    [...view.nodes.values()].filter(({ state, draining }) => state === "up" && !draining),
     testHash,
   );
   return repair(view, countsOf(view), { ring, lost: () => false, inFlight: 8, limit: 8 }).remove.map(
     ({ node }) => node,
   );
 }
+
+describe("a draining node's replica that has nowhere to go", () => {
+  it("is kept while another replica is down", () => {
+    const drained: LedgerEvent = { kind: "nodeDraining", node: "n2", draining: true, by: "" };
+    const down: LedgerEvent = { kind: "nodeDown", node: "n3", incarnation: "i", atMs: 1 };
+    assert.deepEqual([removedFrom(viewAfter([], drained)), removedFrom(viewAfter([], drained, down))], [["n2"], []]);
+  });
+});
 
 describe("a changed replica count", () => {
   it("removes the replica of a node that is down before a live one", () => {
