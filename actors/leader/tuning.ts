@@ -29,7 +29,7 @@ export const leaderTuning = {
   electionRetryMs: 100,
   /** How long a node's report of its disk counts. Longer than the pause between full heartbeats when idle. */
   reportValidMs: 8000,
-  /** Maximum changes per record. Restarts are exempt, because this record may let their node get a lease. */
+  /** Maximum changes per record, except for retries and for restarts, whose node may get a lease by this record. */
   primaryChangesAtOnce: 2000,
   balancePauseMs: 1000,
   /** The pause between primaries of a fragment that none of its replicas could open. Each keeps trying meanwhile. */
