@@ -4,7 +4,7 @@ import type { ReplicaStatus } from "../../src/api/protocol/control.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import type { FragmentId, NodeId } from "../../src/base/names/subjects.js";
 import { replicaOn } from "../../src/control/ledger/fold.js";
-import type { FragmentView, ReplicaView } from "../../src/control/ledger/view.js";
+import type { FragmentView } from "../../src/control/ledger/view.js";
 import type { FormerlyOn, LoadOf } from "../../src/control/placement/layout.js";
 import { countsOf } from "../../src/control/placement/load.js";
 import { repair } from "../../src/control/placement/repair.js";
@@ -12,7 +12,7 @@ import { createRing, type Ring } from "../../src/control/placement/ring.js";
 import { isFull } from "./capacity.js";
 import { DiskRoom } from "./disk-room.js";
 import type { Draft } from "./draft.js";
-import { takesWork } from "./sessions.js";
+import { isCurrent, takesWork } from "./sessions.js";
 import type { LeaderState } from "./state.js";
 import { leaderTuning } from "./tuning.js";
 
@@ -30,7 +30,9 @@ export function recordReports(state: LeaderState, draft: Draft): boolean {
       const isOfNewTable = fragment.activatedEpoch === 0 && fragment.base === undefined;
       if (hasOpened(status, node, fragment) && (mayOpenTables || !isOfNewTable))
         activations.push({ fragment: fragment.id, epoch: status.epoch, lsn: status.markerLsn });
-      if (hasCaughtUp(status, replicaOn(fragment, node))) ready.push({ fragment: fragment.id, node });
+      // A copy-on-write primary becomes a ready replica once it has all rows.
+      if (replicaOn(fragment, node)?.state === "joining" && isCurrent(state.sessions, node, fragment.id))
+        ready.push({ fragment: fragment.id, node });
     }
   }
   if (activations.length > 0) draft.emit({ kind: "fragmentsActivated", activations });
@@ -60,11 +62,6 @@ function hasOpened(
   );
 }
 
-/** A copy-on-write primary becomes a ready replica once it has all rows. */
-function hasCaughtUp({ state, sparse }: ReplicaStatus, replica: ReplicaView | undefined): boolean {
-  return replica?.state === "joining" && !sparse && (state === "following" || state === "serving");
-}
-
 /** Adds missing replicas and removes surplus ones, a bounded number at a time. */
 export function repairReplicas(state: LeaderState, draft: Draft, { nowMs, wallMs }: Context): void {
   if (nowMs < state.repairAtMs) return;
@@ -77,6 +74,7 @@ export function repairReplicas(state: LeaderState, draft: Draft, { nowMs, wallMs
       const known = draft.view.nodes.get(node);
       return known === undefined || (known.state === "down" && wallMs - known.downSinceMs > rebuildAfterMs);
     },
+    lags: (node, fragment) => !isCurrent(state.sessions, node, fragment),
     inFlight: leaderTuning.rebuildsPerNode,
     limit: leaderTuning.repairsAtOnce,
     isFull: (node) => isFull(state, node, 0),

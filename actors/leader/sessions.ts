@@ -144,6 +144,12 @@ export function takesWork(session: Session | undefined): boolean {
   return session?.leaving !== true && session?.isStalled !== true;
 }
 
+/** Whether the replica is complete and at the log's tail, as its node last reported. */
+export function isCurrent(sessions: Sessions, node: NodeId, fragment: FragmentId): boolean {
+  const status = sessions.status(node, fragment);
+  return status !== undefined && !status.sparse && (status.state === "following" || status.state === "serving");
+}
+
 function noteStall(session: Session, { signals }: Heartbeat, nowMs: number): void {
   const isReported = signals?.diskStalledMs !== undefined;
   if (isReported !== (session.signals?.diskStalledMs !== undefined)) session.stallChangedAtMs = nowMs;

@@ -1,11 +1,13 @@
 // One handler for each phase of a move, which decides whether to wait, advance or end.
-// - The source is removed only after its digests and the destination's agree (I11).
+// - The source is removed only after its digests and the destination's agree (I11), and while the destination is
+//   at the log's tail.
 // - A ready replica always remains. Losing the destination fails the move; after losing the source, the move continues
 //   from the log and the other replicas.
 // - No replica is removed until the newest primary serves, because it may still have to fence a predecessor (I7).
 
 import type { LedgerEvent } from "../../../src/control/ledger/event.js";
 import type { MovePhase } from "../../../src/control/ledger/move.js";
+import { isCurrent } from "../sessions.js";
 import {
   advance,
   end,
@@ -125,7 +127,8 @@ function proofBeforeHandover(moveContext: MoveContext): string | undefined {
 }
 
 function decommission(moveContext: MoveContext, note: string): PhaseDecision {
-  const { move } = moveContext;
+  const { state, move } = moveContext;
+  if (!isCurrent(state.sessions, move.to, move.fragment)) return wait(`${move.to} to follow`);
   return hasReplica(moveContext, move.from)
     ? advance("decommissioning", 0, note, letGo(moveContext, move.from))
     : advance("decommissioning", 0, `${note}; ${move.from} has no replica any more`);

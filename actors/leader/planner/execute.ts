@@ -18,6 +18,7 @@ import type { Draft } from "../draft.js";
 import { startOf } from "../moves/commands.js";
 import { sharesFewCores } from "../moves/pace.js";
 import { mergeFragments, splitAt } from "../reshape.js";
+import { isCurrent } from "../sessions.js";
 import type { LeaderState, Round } from "../state.js";
 import type { CutOrder } from "./cutter.js";
 import type { Declaration } from "./declarations.js";
@@ -154,6 +155,7 @@ function removeSpare({ sessions }: LeaderState, draft: Draft, fragment: Fragment
   if (replicasSpare === 0 || node === primary || replicaOn(fragment, node) === undefined) return;
   const wanted = wantedReplicas(draft.view, fragment) - 1;
   if (replicas.length !== wanted + 1 || replicas.some(({ state }) => state !== "ready")) return;
+  if (replicas.some((other) => other.node !== node && !isCurrent(sessions, other.node, id))) return;
   const spare = replicasSpare - 1;
   const usual = draft.view.tables.get(fragment.table)?.replicas;
   const count = spare === 0 && wanted === usual ? 0 : wanted;

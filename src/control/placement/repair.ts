@@ -1,11 +1,10 @@
-// Finds missing and surplus replicas and places the missing ones. This is a pure function of the view, so any leader
-// can resume a repair.
-// - A replica is removed only if enough others are ready. The primary is never removed, and nothing is removed before
-//   its epoch is activated: until then the new primary must be able to query its predecessor (I7).
+// Finds missing and surplus replicas and places the missing ones. It keeps no state, so any leader can resume a repair.
+// - A ready replica is removed only if enough others are current: ready, on a node that is up, and at the log's tail.
+// - The primary is never removed, and nothing is removed before its epoch is activated: until then the new primary must
+//   be able to query its predecessor (I7).
 // - Briefly unavailable replicas are not replaced, since a restarted node returns with its data.
 // - During a move, source and destination count as one replica, and no replica of the fragment is removed.
-// - A draining node is emptied by moves. Its replica is dropped only if no node can take it and enough others are
-//   ready on nodes that are up.
+// - A draining node is emptied by moves. Its replica is dropped only if no node can take it.
 // - At most `inFlight` replicas are being filled on a node at a time.
 
 import type { FragmentId, NodeId } from "../../base/names/subjects.js";
@@ -24,6 +23,8 @@ export interface RepairRules {
   readonly ring: Ring;
   /** Whether the node's replicas no longer count, because it was removed or has been down too long. */
   readonly lost: (node: NodeId) => boolean;
+  /** Whether the replica is not known to be at the log's tail. */
+  readonly lags?: (node: NodeId, fragment: FragmentId) => boolean;
   readonly inFlight: number;
   /** Maximum changes per call. */
   readonly limit: number;
@@ -69,7 +70,7 @@ export function repair(view: ClusterView, counts: Counts, rules: RepairRules): R
       filling.set(node, (filling.get(node) ?? 0) + 1);
     }
     if (moving !== undefined) continue;
-    const surplus = surplusReplica(view, fragment, stay, wanted, eligible.size, counts);
+    const surplus = surplusReplica(view, fragment, stay, wanted, rules, counts);
     if (surplus === undefined) continue;
     remove.push({ fragment: fragment.id, node: surplus.node });
     countOn(counts, surplus.node).replicas--;
@@ -136,7 +137,7 @@ function missingReplicas(view: ClusterView, counts: Counts, rules: RepairRules):
 }
 
 /**
- * Picks a surplus replica: preferably on a lost or draining node, then one still filling, then on a node that is down,
+ * Picks a surplus replica: preferably on a lost or draining node, then one still filling, then one that is not current,
  * then in the zone with the most replicas, then on the fullest node.
  */
 function surplusReplica(
@@ -144,22 +145,22 @@ function surplusReplica(
   fragment: FragmentView,
   stay: readonly ReplicaView[],
   wanted: number,
-  eligible: number,
+  { ring, lags = () => false }: RepairRules,
   counts: Counts,
 ): ReplicaView | undefined {
   if (fragment.activatedEpoch !== fragment.epoch) return undefined;
   const ready = stay.filter(({ state }) => state === "ready");
-  const isDown = ({ node }: ReplicaView): number => Number(view.nodes.get(node)?.state !== "up");
-  // A node that has just gone down may have lost its disk.
-  const live = ready.filter((replica) => !isDown(replica));
+  // A node that has just gone down may have lost its disk, and the log may have been trimmed past a replica that lags.
+  const current = ready.filter(({ node }) => view.nodes.get(node)?.state === "up" && !lags(node, fragment.id));
+  const isCurrent = (replica: ReplicaView): number => Number(current.includes(replica));
   const others = fragment.replicas.filter(({ node }) => node !== fragment.primary);
   const going = others.find((replica) => {
     if (stay.includes(replica)) return false;
     // A replica that may return is kept until it is replaced. One on a draining or removed node is dropped if it has
     // nowhere to go, subject to `minReplicas`.
     const known = view.nodes.get(replica.node);
-    const enough = known === undefined || known.draining ? Math.min(wanted, Math.max(minReplicas, eligible)) : wanted;
-    return live.length >= enough;
+    const possible = Math.min(wanted, Math.max(minReplicas, ring.nodes.length));
+    return current.length >= (known === undefined || known.draining ? possible : wanted);
   });
   if (going !== undefined) return going;
   if (stay.length <= wanted || ready.length < wanted) return undefined;
@@ -169,8 +170,8 @@ function surplusReplica(
   const inZone = (replica: ReplicaView): number => stay.filter((other) => zoneOf(other) === zoneOf(replica)).length;
   const held = ({ node }: ReplicaView): number => countOn(counts, node).replicas;
   return others
-    .filter((replica) => stay.includes(replica))
+    .filter((replica) => stay.includes(replica) && current.length - isCurrent(replica) >= wanted)
     .sort(
-      (a, b) => isDown(b) - isDown(a) || inZone(b) - inZone(a) || held(b) - held(a) || (a.node < b.node ? -1 : 1),
+      (a, b) => isCurrent(a) - isCurrent(b) || inZone(b) - inZone(a) || held(b) - held(a) || (a.node < b.node ? -1 : 1),
     )[0];
 }

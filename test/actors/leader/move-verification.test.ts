@@ -40,6 +40,34 @@ describe("leader: verification of a drain's moves", () => {
     assert.deepEqual(requests, []);
   });
 
+  it("keeps the source while the destination lags, although their digests agreed", () => {
+    const sim = new Sim();
+    sim.startMember("c1");
+    for (const node of ["n1", "n2", "n3"]) sim.startNode(node);
+    sim.until("all nodes", () => [...sim.view().nodes.values()].filter(({ state }) => state === "up").length === 3);
+    assert.ok("done" in sim.admin(createTable("users", 1, 2)));
+    sim.until("the table serves", () => [...sim.view().fragments.values()].every((f) => f.activatedEpoch === f.epoch));
+    const [{ id, primary, replicas } = assert.fail("no fragment")] = sim.view().fragments.values();
+    const source = replicas.find(({ node }) => node !== primary)?.node ?? "";
+    const destination = [...sim.nodes.values()].find((node) => ![primary, source].includes(node.id)) ?? assert.fail();
+    const holdsSource = () =>
+      sim
+        .view()
+        .fragments.get(id)
+        ?.replicas.some(({ node }) => node === source) === true;
+    const comparer = sim.nodes.get(primary) ?? assert.fail();
+    comparer.compare = () => undefined;
+    assert.ok("done" in sim.admin({ kind: "drainNode", node: source, draining: true }));
+    sim.until("verifying", () => [...sim.view().moves.values()].some(({ phase }) => phase === "verifying"));
+    destination.odd.set(id, { state: "behind" });
+    sim.pass(1000);
+    comparer.odd.set(id, { verified: { lsn: 1e6, agree: ["n1", "n2", "n3"], differ: [] } });
+    sim.pass(2000);
+    assert.ok(holdsSource());
+    destination.odd.delete(id);
+    sim.until("the source is removed", () => !holdsSource());
+  });
+
   it("compares digests once, before the handover, and removes the source on that proof", () => {
     const sim = new Sim();
     sim.startMember("c1");

@@ -2,7 +2,7 @@
 // commands.
 
 import assert from "node:assert/strict";
-import type { HeartbeatAnswer } from "../../../src/api/protocol/control.js";
+import type { HeartbeatAnswer, ReplicaStatus } from "../../../src/api/protocol/control.js";
 import { streams, subjects } from "../../../src/base/names/subjects.js";
 import type { ClusterView, FragmentView } from "../../../src/control/ledger/view.js";
 import { createTable, type ScriptedNode, Sim, timing } from "./world.js";
@@ -35,6 +35,17 @@ function node(sim: Sim, id: string): ScriptedNode {
   const found = sim.nodes.get(id);
   assert.ok(found !== undefined);
   return found;
+}
+
+/** Makes one of the only fragment's two followers report `state`. */
+function withLaggingFollower(sim: Sim, at: number, state: ReplicaStatus["state"]) {
+  const [{ id, primary } = assert.fail("no fragment")] = sim.view().fragments.values();
+  const holders = () => (sim.view().fragments.get(id)?.replicas ?? []).map((replica) => replica.node);
+  const followers = holders().filter((holder) => holder !== primary);
+  const [lagging = "", other = ""] = at === 0 ? followers : followers.toReversed();
+  node(sim, lagging).odd.set(id, { state });
+  sim.pass(1000);
+  return { id, lagging, other, holders };
 }
 
 function events<K extends string>(sim: Sim, kind: K) {
@@ -341,6 +352,28 @@ describe("leader and nodes", () => {
     assert.ok("done" in sim.admin({ kind: "removeNode", node: "n1" }));
     assert.equal(sim.view().nodes.has("n1"), false);
   });
+
+  for (const state of ["behind", "copying", "faulted"] as const) {
+    it(`keeps a draining node's replica that has nowhere to go while another is ${state}`, () => {
+      const sim = cluster(3, { fragments: 1 });
+      const { id, lagging, other, holders } = withLaggingFollower(sim, 0, state);
+      assert.ok("done" in sim.admin({ kind: "drainNode", node: other, draining: true }));
+      sim.pass(5000);
+      assert.ok(holders().includes(other));
+      node(sim, lagging).odd.delete(id);
+      sim.until("it is dropped", () => !holders().includes(other));
+    });
+
+    it(`removes a replica that is ${state} first when the replica count is lowered`, () => {
+      for (const follower of [0, 1]) {
+        const sim = cluster(3, { fragments: 1 });
+        const { id, lagging, holders } = withLaggingFollower(sim, follower, state);
+        assert.ok("done" in sim.admin({ kind: "setReplicas", table: "users", fragment: id, count: 2 }));
+        sim.until("two replicas", () => holders().length === 2);
+        assert.ok(!holders().includes(lagging));
+      }
+    });
+  }
 
   it("keeps a live predecessor as a replica until its successor is activated (I7)", () => {
     const sim = cluster(4, { fragments: 16 });

@@ -140,6 +140,29 @@ describe("a leader's planning", () => {
     assert.deepEqual([copies()?.replicasWanted, copies()?.replicas.length], [3, 3]);
   });
 
+  it("keeps a replica that it added while one of the remaining ones lags", () => {
+    const mix = { spread: 0.9, writes: 0.05 };
+    const one = cluster(180, mix);
+    const { sim, fragment } = one;
+    const copies = () => sim.view().fragments.get(fragment) ?? assert.fail();
+    const report = (state: "behind" | "following"): void => {
+      for (const { id, odd } of sim.nodes.values())
+        if (id !== copies().primary) odd.set(fragment, { ...odd.get(fragment), state });
+    };
+    assert.ok(
+      "done" in sim.admin({ kind: "setPolicy", change: { coolDownMs: slotMs, horizonMs: slotMs }, by: "tester" }),
+    );
+    planned(one);
+    sim.until("three ready replicas", () => copies().replicas.filter(({ state }) => state === "ready").length === 3);
+    one.tell(mix);
+    report("behind");
+    for (let round = 0; round < 6; round++) planned(one, 30);
+    assert.deepEqual([copies().replicasSpare, copies().replicas.length], [1, 3]);
+    report("following");
+    for (let round = 0; round < 6 && copies().replicasSpare > 0; round++) planned(one, 30);
+    assert.deepEqual([copies().replicasSpare, copies().replicas.length], [0, 2]);
+  });
+
   it("assigns no load to a replica whose node is down", () => {
     const one = cluster(120, { spread: 1, writes: 0 }, 1, ["n1", "n2"]);
     const { sim, fragment } = one;
