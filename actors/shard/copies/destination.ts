@@ -3,6 +3,7 @@
 //   chunk. Records contain results, so replaying them over newer rows converges.
 // - The first chunk's commit empties the destination and sets `copying`, so a crash leaves it marked as incomplete. It
 //   is not emptied earlier, because a partially copied source may need these rows to become complete.
+// - A complete replica is not replaced by an older one, because its rows may be the latest that are left.
 // - Rows and cursor are committed together. An interrupted copy resumes only from a source that has reached the first
 //   chunk's LSN, because earlier records are not replayed.
 // - The copy restarts if a split or merge changes the source's range.
@@ -21,7 +22,7 @@ import { type NodeId, subjects } from "../../../src/base/names/subjects.js";
 import { chunkDigest, expandBlock } from "../../../src/data/fragment/chunk.js";
 import { chunkBytesOf, createCopyRate, sealedChunkBytesOf, waitMs } from "../../../src/data/fragment/copy-rate.js";
 import { sameRange } from "../../../src/data/fragment/range.js";
-import { metadataWrite } from "../../../src/data/fragment/replica.js";
+import { isCompleteReplica, metadataWrite } from "../../../src/data/fragment/replica.js";
 import { cancel, wake } from "../core/messages.js";
 import { publishStatus, readPeerAnswer } from "../core/shard.js";
 import { shardTuning } from "../tuning.js";
@@ -298,9 +299,12 @@ interface ChunkError {
   readonly effects: Effects;
 }
 
-/** Why this chunk cannot be joined to those before it. */
+/** Why this chunk cannot replace the replica, or be joined to the chunks before it. */
 function checkChunk(state: WithCopies, copy: CopyRun, chunk: CopyChunk): ChunkError | undefined {
-  const { place, wholeLsn } = state.replica;
+  const { place, wholeLsn, lsn, epoch } = state.replica;
+  // Only a later epoch can have abandoned records that this replica has.
+  if (isCompleteReplica(state.replica) && chunk.lsn < lsn && chunk.epoch <= epoch)
+    return { why: `${copy.source} is behind this replica`, effects: [cancel("copy")] };
   if (place !== undefined && chunk.lsn < place.lsn)
     return { why: `${copy.source} is behind the starting LSN of this copy`, effects: [] };
   // The log may have lost records whose rows were already copied. A new copy finds that out from the change history.

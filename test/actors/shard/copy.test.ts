@@ -98,6 +98,29 @@ describe("shard: copying", () => {
     assert.equal(n4.sees("k1"), "UNAVAILABLE");
   });
 
+  for (const held of ["none", "fewer"])
+    it(`a replica behind the trimmed log keeps its rows if the source has ${held}`, () => {
+      const { log, n1 } = servingAlone();
+      const [source, lagging] = [new Node("n2", log), new Node("n3", log)];
+      n1.exec(put("first", 1));
+      if (held === "fewer") source.assign(1, "n1", ["n1"]);
+      n1.exec(put("second", 2));
+      lagging.assign(1, "n1", ["n2"]);
+      const { lsn } = lagging;
+      for (let n = 0; n < 3; n++) n1.exec(put("later", n));
+      const newest = log.records.at(-1)?.seq ?? 0;
+      log.trim(newest);
+      if (held === "none") source.assign(1, "n1", []);
+      lagging.tail(newest);
+      assert.equal(lagging.state, "copying");
+      lagging.letAnswer(source);
+      assert.deepEqual([lagging.state, lagging.lsn], ["behind", lsn]);
+      lagging.assign(1, "n1", ["n1"]);
+      lagging.pass(1000);
+      finish(lagging, n1);
+      assert.deepEqual([lagging.state, lagging.lsn], ["following", n1.lsn]);
+    });
+
   it("buffers records delivered during the copy instead of reading them again", () => {
     const { log, n1, n2 } = trimmed();
     n2.letAnswer(n1);
