@@ -1,17 +1,26 @@
 // Injects faults as the seed determines, and ends them all when stopped.
 // Faults stay within the guarantees: at most one disk is lost or rolled back per `damageGapMs`, and the log loses
-// records only after all hosts have been up and connected for a while.
+// records only after all hosts have been up and connected for a while. A fragment that had fewer than three replicas
+// when a disk was lost does not lose its last copy with the next disk.
 
 import type { Random } from "../../src/base/kernel/random.js";
 import { segmentStart } from "../../src/base/names/log-segments.js";
-import { fragmentOfSubject, isSharedLog, segmentOfSubject, streams, subjects } from "../../src/base/names/subjects.js";
+import {
+  type FragmentId,
+  fragmentOfSubject,
+  isSharedLog,
+  segmentOfSubject,
+  streams,
+  subjects,
+} from "../../src/base/names/subjects.js";
 import type { LedgerEvent } from "../../src/control/ledger/event.js";
 import { decodeLedgerRecord } from "../../src/control/ledger/record.js";
-import type { ClusterView } from "../../src/control/ledger/view.js";
+import type { ClusterView, FragmentView } from "../../src/control/ledger/view.js";
 import { metadataKey } from "../../src/data/fragment/layout.js";
 import { decodeReplicaMetadata, isConsistent } from "../../src/data/fragment/replica.js";
 import type { Plan, WorkloadTable } from "../../tools/lab/workload/keys/plans.js";
 import { damageLeft } from "./check/damage.js";
+import { soleHolderOf } from "./check/replicas.js";
 import { compact } from "./compaction.js";
 import { calmHost } from "./host.js";
 import { logServer } from "./log.js";
@@ -69,6 +78,8 @@ export class Faults {
   private stopped = false;
   private lastDamageMs = 0;
   private disksLost = 0;
+  /** The fragments that had fewer than three ready replicas when the last disk was lost. */
+  private thin = new Set<FragmentId>();
   private extraTables = 0;
   /** Drained nodes, with the functions that undrain them. */
   private readonly drains = new Map<string, () => void>();
@@ -600,9 +611,10 @@ export class Faults {
   private flipBit(random: Random): boolean {
     if (damageLeft(this.world) > 0 || !this.mayLoseDisk()) return false;
     const seat = this.anyOf(this.world.seatsOf("node"), random);
+    if (this.hasLastCopy(seat)) return false;
     const key = seat.store?.flipBit(random.next(), random.below(1 << 20));
     // Counts as a lost disk, because a node that reads the value discards its store.
-    if (key === undefined || !this.loseDisk()) return false;
+    if (key === undefined || !this.loseDisk(seat)) return false;
     this.note("flipBit", `${seat.name} ${key}`);
     return true;
   }
@@ -662,7 +674,7 @@ export class Faults {
     }
     const old = seat.oldDisk;
     if (kind === "wipeDisk" || old === undefined) return this.wipe(seat);
-    if (!this.loseDisk()) return false;
+    if (!this.loseDisk(seat)) return false;
     this.note(kind, seat.name);
     world.crash(seat, kind, () => store.restore(old));
     return true;
@@ -671,7 +683,7 @@ export class Faults {
   /** A node dies and comes back with an empty disk. */
   private wipe(seat: Seat): boolean {
     const { store } = seat;
-    if (seat.host === undefined || store === undefined || !this.loseDisk()) return false;
+    if (seat.host === undefined || store === undefined || !this.loseDisk(seat)) return false;
     this.note("wipeDisk", seat.name);
     const fresh = `disk-${seat.name}-${this.random.fork(`wiped ${seat.starts}`).hex(4)}`;
     this.world.crash(seat, "wipeDisk", () => store.wipe(fresh));
@@ -679,11 +691,29 @@ export class Faults {
   }
 
   /** Counts a lost disk. Returns false if the run may not lose another one now. */
-  private loseDisk(): boolean {
-    if (!this.mayLoseDisk()) return false;
+  private loseDisk(seat: Seat): boolean {
+    if (!this.mayLoseDisk() || this.hasLastCopy(seat)) return false;
+    const isThin = ({ replicas }: FragmentView): boolean =>
+      replicas.filter(({ state }) => state === "ready").length < 3;
+    this.thin = new Set(
+      this.allFragments()
+        .filter(isThin)
+        .map(({ id }) => id),
+    );
     this.disksLost++;
     this.lastDamageMs = this.world.clock.nowMs;
     return true;
+  }
+
+  /** Partitions and crashes can delay a rebuild for longer than `damageGapMs`. */
+  private hasLastCopy({ name }: Seat): boolean {
+    return this.allFragments().some(
+      (fragment) => this.thin.has(fragment.id) && soleHolderOf(this.world, fragment) === name,
+    );
+  }
+
+  private allFragments(): FragmentView[] {
+    return this.views().flatMap(({ fragments }) => [...fragments.values()]);
   }
 
   private mayLoseDisk(): boolean {

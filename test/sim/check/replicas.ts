@@ -161,6 +161,12 @@ function boundFaults(world: World, view: ClusterView): string[] {
   return faults;
 }
 
+/** The node that has the only complete copy of the fragment on its disk, if there is just one. */
+export function soleHolderOf(world: World, fragment: FragmentView): string | undefined {
+  const complete = copiesOf(world, fragment).filter(({ replica }) => isCompleteReplica(replica) && replica.lsn > 0);
+  return complete.length === 1 ? complete[0]?.node : undefined;
+}
+
 function copiesOf(world: World, fragment: FragmentView): Copy[] {
   const copies: Copy[] = [];
   for (const { node } of fragment.replicas) {
