@@ -216,8 +216,13 @@ export function run(options: RunOptions): Run {
   if (!waitFor(world, timeouts.finalMs, () => finals.left === 0) || finals.failed > 0)
     late.push(`${finals.left + finals.failed} of the final reads were not answered`);
   const copiesMs = copiesInARow * longestCopyMs(world, ledgers(), profile.copy.floorBytesPerS);
-  let waitsFor = settle(world, ledgers, timeouts.agreeMs + copiesMs);
-  const earlyRequests = checkRequests(world, witness, ledgers(), clients.history, options.hash);
+  const requestsNow = () => checkRequests(world, witness, ledgers(), clients.history, options.hash);
+  let waitsFor = settle(world, ledgers, timeouts.agreeMs);
+  const earlyRequests = [requestsNow()];
+  if (waitsFor !== undefined) {
+    waitsFor = settle(world, ledgers, copiesMs);
+    earlyRequests.push(requestsNow());
+  }
   // Only a comparison of replicas can detect corruption in rows that are no longer accessed.
   if (waitsFor === undefined && faults.flipAtRest())
     waitsFor = settle(world, ledgers, timeouts.comparisonMs + copiesMs);

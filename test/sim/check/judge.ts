@@ -28,8 +28,8 @@ export interface Case {
   readonly feeds: readonly Feed[];
   readonly watched: boolean;
   readonly services: readonly CheckResult[];
-  /** The check of the request ids when the replicas first agreed. They may all have aged by the end of the run. */
-  readonly earlyRequests: CheckResult;
+  /** Checks of the request ids while the replicas converged. The ids may all have aged by the end of the run. */
+  readonly earlyRequests: readonly CheckResult[];
   /** Duplicates of a request may arrive late, so a rejected write may still be applied. */
   readonly lateTries: boolean;
   /** The minimum number of operations for a run of this length. */
@@ -39,7 +39,8 @@ export interface Case {
 export function judge(what: Case): readonly CheckResult[] {
   const { world, witness, folded, history, hash, needed, lateTries } = what;
   const views = folded.map(({ view }) => view);
-  const [early, last] = [what.earlyRequests, checkRequests(world, witness, views, history, hash)];
+  const last = checkRequests(world, witness, views, history, hash);
+  const requests = [...what.earlyRequests, last];
   return [
     {
       checker: "nothing threw",
@@ -56,7 +57,11 @@ export function judge(what: Case): readonly CheckResult[] {
     checkReplicas(world, views, hash),
     checkIndexes(world, views),
     ...what.services,
-    { ...last, judged: early.judged + last.judged, violations: [...early.violations, ...last.violations] },
+    {
+      ...last,
+      judged: requests.reduce((sum, { judged }) => sum + judged, 0),
+      violations: requests.flatMap(({ violations }) => violations),
+    },
     checkDamage(world, views, 0),
     {
       checker: "overload rejections",

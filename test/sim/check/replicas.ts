@@ -37,19 +37,23 @@ export function unsettled(world: World, views: readonly ClusterView[]): string |
   for (const view of views) {
     if (view.splits.size + view.merges.size > 0) return "a split or merge is in progress";
     for (const fragment of view.fragments.values()) {
-      const copies = copiesOf(world, fragment);
-      if (copies.length < fragment.replicas.length)
-        return `fragment ${fragment.id}: ${copies.length} of ${fragment.replicas.length} copies`;
-      const indexing = copies.map((copy) => indexingOf(view, fragment, copy)).find((why) => why !== undefined);
-      if (indexing !== undefined) return indexing;
-      if (fragment.activatedEpoch !== fragment.epoch) return `fragment ${fragment.id} does not serve`;
-      const behind = copies.find(
-        ({ replica }) => !isCompleteReplica(replica) || replica.lsn !== copies[0]?.replica.lsn,
-      );
-      if (behind !== undefined)
-        return `fragment ${fragment.id}: ${copies.map(({ node, replica }) => `${node} at ${replica.lsn}${isCompleteReplica(replica) ? "" : " (not whole)"}`).join(", ")}`;
+      const why = unsettledFragment(world, view, fragment);
+      if (why !== undefined) return why;
     }
   }
+  return undefined;
+}
+
+export function unsettledFragment(world: World, view: ClusterView, fragment: FragmentView): string | undefined {
+  const copies = copiesOf(world, fragment);
+  if (copies.length < fragment.replicas.length)
+    return `fragment ${fragment.id}: ${copies.length} of ${fragment.replicas.length} copies`;
+  const indexing = copies.map((copy) => indexingOf(view, fragment, copy)).find((why) => why !== undefined);
+  if (indexing !== undefined) return indexing;
+  if (fragment.activatedEpoch !== fragment.epoch) return `fragment ${fragment.id} does not serve`;
+  const behind = copies.find(({ replica }) => !isCompleteReplica(replica) || replica.lsn !== copies[0]?.replica.lsn);
+  if (behind !== undefined)
+    return `fragment ${fragment.id}: ${copies.map(({ node, replica }) => `${node} at ${replica.lsn}${isCompleteReplica(replica) ? "" : " (not whole)"}`).join(", ")}`;
   return undefined;
 }
 

@@ -2,6 +2,7 @@
 // and restarts (I5). The workload alone would rarely retry across such a change.
 
 import type { Hash } from "../../../src/base/kernel/hash.js";
+import { isReshaping } from "../../../src/control/ledger/fold.js";
 import type { ClusterView } from "../../../src/control/ledger/view.js";
 import { lsnOfWindowKey, metadataKey, windowRange } from "../../../src/data/fragment/layout.js";
 import { contains } from "../../../src/data/fragment/range.js";
@@ -13,6 +14,7 @@ import type { Entry } from "../../../tools/lab/workload/keys/history.js";
 import type { CheckResult } from "../../../tools/lab/workload/verdict.js";
 import type { SimStore } from "../store.js";
 import type { World } from "../world.js";
+import { unsettledFragment } from "./replicas.js";
 import type { Witness } from "./witness.js";
 
 /** Well below the retention of request ids, allowing for clock differences between primaries. */
@@ -43,7 +45,7 @@ export function checkRequests(
     const [version = 0] = output.versions;
     const table = input.steps[0]?.key.split("/")[0] ?? "";
     for (const position of written.get(`${input.requestId} ${version}`) ?? []) {
-      const fragment = ownerOf(views, table, position);
+      const fragment = settledOwnerOf(world, views, table, position);
       for (const { node } of fragment?.replicas ?? []) {
         const store = world.seats.find((seat) => seat.name === node)?.store;
         const id = fragment?.id ?? 0;
@@ -79,12 +81,14 @@ function placesOf({ records }: Witness, hash: Hash): ReadonlyMap<string, readonl
   return places;
 }
 
-function ownerOf(views: readonly ClusterView[], table: string, position: Position) {
+/** Undefined while the owner's replicas differ, because some may not have applied the write yet. */
+function settledOwnerOf(world: World, views: readonly ClusterView[], table: string, position: Position) {
   for (const view of views) {
     const ids = view.order.get(view.tableIds.get(table) ?? -1) ?? [];
     for (const id of ids) {
       const fragment = view.fragments.get(id);
-      if (fragment !== undefined && contains(fragment, position)) return fragment;
+      if (fragment === undefined || !contains(fragment, position)) continue;
+      return isReshaping(view, id) || unsettledFragment(world, view, fragment) !== undefined ? undefined : fragment;
     }
   }
   return undefined;
