@@ -10,6 +10,7 @@ import type { Bytes } from "../../../src/base/kernel/bytes.js";
 import { invariant } from "../../../src/base/kernel/invariant.js";
 import { renameDurably, syncFolder } from "../../platform/durable-file.js";
 import { keyBytes } from "../overlay.js";
+import { deleteAbandonedBlobs } from "./abandoned-blobs.js";
 import { type Batch, type Change, type LoggedChange, packChanges, unpackChanges } from "./batch.js";
 import { shared } from "./extents.js";
 import { Damage, Instance, instanceFolder, type Litter, releaseUnclosed } from "./instance.js";
@@ -115,8 +116,9 @@ export class Instances {
   /** Opens an instance, or creates it. Unless the layout names it, it does not survive a restart. */
   add(id: number, table: string): Instance {
     const instance = new Instance(instanceFolder(this.root, id), table);
+    void deleteAbandonedBlobs(instance.db);
     // The next write reports the error.
-    instance.db.on("error", () => undefined);
+    instance.db.on("error", () => void deleteAbandonedBlobs(instance.db));
     this.open.set(id, {
       instance,
       applied: instance.applied,
