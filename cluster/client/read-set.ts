@@ -27,10 +27,12 @@ export interface RowRead extends RowVersion {
   readonly table: string;
 }
 
-/** What another writer has changed. The key is unknown if, for example, a fragment was split. */
+/** What another writer has changed. The key may be unknown. */
 export interface Conflict {
   readonly table: string;
   readonly key?: Key | undefined;
+  /** No write was found, but a log could not be checked to its end, as after a split or a change of primary. */
+  readonly isUnverified?: boolean;
 }
 
 type Check = Promise<Conflict | undefined>;
@@ -136,7 +138,7 @@ export class ReadSet {
     const { marks } = await ask({});
     return async (until) => {
       const { changed, key } = await ask({ since: marks, ...(until && { until }) });
-      return changed === false ? undefined : { table, key: key as Key | undefined };
+      return changed === false ? undefined : { table, key: key as Key | undefined, isUnverified: key === undefined };
     };
   }
 

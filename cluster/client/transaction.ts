@@ -157,14 +157,16 @@ class Runs<T> {
     return error instanceof FaultError && error.code === "DEADLINE_EXCEEDED" && this.leftMs() < conflictTuning.lateMs;
   }
 
-  private exhausted({ table, key }: Conflict): FaultError {
+  private exhausted({ table, key, isUnverified }: Conflict): FaultError {
     const { count: attempts, deadlineMs } = this;
     const row = key === undefined ? undefined : { key: shownKey(key), rowKey: key };
     const what = row === undefined ? "rows" : `row ${row.key}`;
-    const why =
+    const writers =
       this.conflicts === 1
         ? `one write changed ${what} of table ${table}, and there was no time to complete another attempt; the function was slow, or a fragment was unavailable`
         : `other writers kept changing ${what} of table ${table}`;
+    const moved = `a fragment of table ${table} was split, merged, moved or unavailable while the function read it`;
+    const why = isUnverified ? moved : writers;
     const note = `the transaction did not commit within ${deadlineMs} ms (attempts: ${attempts}), because ${why}. Increase deadlineMs, or make the function faster`;
     return new FaultError(fault("CONFLICT", note, { table, ...row, attempts, deadlineMs }));
   }

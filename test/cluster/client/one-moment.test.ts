@@ -71,4 +71,18 @@ describe("snapshot reads", () => {
     assert.equal(cluster.asked.filter((op) => op === "reserve").length, 2);
     assert.equal(cluster.asked.at(-1), "reserve");
   });
+
+  for (const [reply, cause] of [
+    [{ changed: true, key: "x" }, /because other writers kept changing row "x" of table left\./],
+    [{ changed: true }, /because a fragment of table left was split, merged, moved or unavailable/],
+  ] as const)
+    it(`names the cause if the check of its range keeps replying ${JSON.stringify(reply)}`, async () => {
+      const { call } = falseCluster(() => undefined);
+      const changing: Call = (subject, body) =>
+        body.since === undefined ? call(subject, body) : Promise.resolve(reply);
+      await assert.rejects(
+        runTransaction(changing, async (tx) => await tx.table("left").scan(), { deadlineMs: 500 }),
+        { code: "CONFLICT", message: cause },
+      );
+    });
 });
