@@ -58,7 +58,7 @@ interface Waiting {
   readonly op: string;
   readonly body: unknown;
   readonly partition: number;
-  /** The view refresh that must complete before the table is reported as unknown. */
+  /** The view refresh that must complete before the table is reported as unknown, or the request is rechecked. */
   readonly refresh: number;
   /** When to report the table as unknown. Undefined until the views are loaded. */
   untilMs: number | undefined;
@@ -235,7 +235,7 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
       wait.pending.waitingFor = source.refusal?.() ?? wait.pending.waitingFor;
       const isRefreshed = source.refreshes(wait.partition).ended >= wait.refresh;
       const isOver = wait.untilMs !== undefined && context.nowMs >= wait.untilMs;
-      if (located !== undefined && (!wait.pending.isRechecked || isRefreshed || isOver)) {
+      if (located !== undefined && (!wait.pending.isRechecked || isRefreshed)) {
         wait.pending.waitingFor = undefined;
         effects.push(...begin(wait.pending, located, wait.op, wait.body, context));
         continue;

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
+import { afterBytes } from "../../../src/base/kernel/bytes.js";
 import { fault } from "../../../src/base/kernel/fault.js";
 import { subjects } from "../../../src/base/names/subjects.js";
-import { ScriptedWorld } from "./scripted-world.js";
+import { encodeDocument } from "../../../src/data/query/document.js";
+import { positionOf } from "../../../src/data/table/key.js";
+import { hash, ScriptedWorld } from "./scripted-world.js";
 
 describe("a router that is behind the ledger", () => {
   it("answers questions about the cluster only after it has read the ledger", () => {
@@ -28,4 +31,54 @@ describe("a router that is behind the ledger", () => {
       world.answer(ask, { kind: "answer", body: { fault: fault(leaderSays, "") } });
       assert.equal(faultIn(world.body(drop))?.code, code);
     });
+});
+
+describe("a client whose cached table has been recreated", () => {
+  const stringKeys = { partitioning: "hash", key: { partition: "string" } } as const;
+  const users = (op: string): string => subjects.query("users", op);
+
+  /** The router that gets the first refresh is frozen. */
+  function afterSlowRefresh(op: string, bodyFor: (inside: ScriptedWorld) => object) {
+    const inside = new ScriptedWorld().begin();
+    const edge = new ScriptedWorld({ reach: "edge", partitions: 0, id: "client-1" });
+    const refresh = (): void => {
+      const ask = edge.onlyAsk;
+      edge.answer(ask, { kind: "answer", body: inside.body(inside.ask(ask.subject, ask.body)) });
+    };
+    inside.table({ name: "users", key: { partition: "number" } });
+    refresh();
+    inside.append({ kind: "tableDropped", table: 1 });
+    inside.table({ name: "users", fragments: 1 });
+    const id = edge.ask(users(op), bodyFor(inside));
+    edge.pass(1000);
+    assert.ok(!edge.answered(id), "it waits for the refresh");
+    edge.answer(edge.onlyAsk, { kind: "timeout" });
+    edge.pass(200);
+    refresh();
+    edge.pass(50);
+    return { edge, id };
+  }
+
+  it("accepts a key of the new type", () => {
+    const { edge, id } = afterSlowRefresh("get", () => ({ key: "ann" }));
+    edge.serve(edge.onlyAsk, () => ({ op: "get", row: undefined }));
+    assert.deepEqual(edge.body(id), { row: null });
+  });
+
+  it("accepts a cursor of the new table", () => {
+    const { edge } = afterSlowRefresh("deleteRange", (inside) => {
+      const scan = inside.ask(users("scan"), { partial: true, limit: 1 });
+      const [position, document] = [positionOf(stringKeys, ["ann"], hash), encodeDocument({})];
+      assert.ok(position.ok && document.ok);
+      const rows = [{ position: position.value, version: 1, document: document.value }];
+      inside.serve(inside.onlyAsk, () => ({ op: "scan", rows, next: afterBytes(position.value) }));
+      return { all: true, cursor: `delete.${inside.body(scan).cursor}` };
+    });
+    assert.equal(edge.onlyAsk.subject, users("deleteRange"));
+  });
+
+  it("rejects a key that fits neither table", () => {
+    const { edge, id } = afterSlowRefresh("get", () => ({ key: true }));
+    assert.equal(edge.fault(id).code, "BAD_KEY");
+  });
 });
