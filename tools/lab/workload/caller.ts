@@ -347,16 +347,12 @@ export class Caller {
     return this.options.tenant.name === throttledTenant && this.run.has("rateQuota") && this.run.has("tenants");
   }
 
-  /**
-   * A function that keeps losing gets priority, except in an older cluster or if a rate quota slows down its reads.
-   * Without other writers, it can lose only to the planner's splits and moves.
-   */
+  /** A function that keeps losing gets priority, except in an older cluster or if a rate quota slows down its reads. */
   private mayStarve({ action, startMs, deadlineMs }: Request, error: FaultError): boolean {
     const { run, options } = this;
     const lacksPriority = options.user === "throttled" || this.isThrottledTenant();
     const isLate = run.now() > startMs + deadlineMs * 0.75 && (isExhausted(error) || error.retry !== "no");
-    const hasRival = !this.isAlone || error.message.includes("was split, merged, moved or unavailable");
-    return actionFeatures[action] === "functions" && lacksPriority && hasRival && isLate;
+    return actionFeatures[action] === "functions" && lacksPriority && !this.isAlone && isLate;
   }
 
   private isForbidden({ name }: TestTable): boolean {
