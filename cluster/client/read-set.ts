@@ -31,7 +31,7 @@ export interface RowRead extends RowVersion {
 export interface Conflict {
   readonly table: string;
   readonly key?: Key | undefined;
-  /** No write was found, but a log could not be checked to its end, as after a split or a change of primary. */
+  /** No write was found, but a log could not be checked to its end, as after it was trimmed or replaced. */
   readonly isUnverified?: boolean;
 }
 

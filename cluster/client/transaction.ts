@@ -165,8 +165,8 @@ class Runs<T> {
       this.conflicts === 1
         ? `one write changed ${what} of table ${table}, and there was no time to complete another attempt; the function was slow, or a fragment was unavailable`
         : `other writers kept changing ${what} of table ${table}`;
-    const moved = `a fragment of table ${table} was split, merged, moved or unavailable while the function read it`;
-    const why = isUnverified ? moved : writers;
+    const unread = `the log of table ${table} could not be checked for writes since the function read it`;
+    const why = isUnverified ? unread : writers;
     const note = `the transaction did not commit within ${deadlineMs} ms (attempts: ${attempts}), because ${why}. Increase deadlineMs, or make the function faster`;
     return new FaultError(fault("CONFLICT", note, { table, ...row, attempts, deadlineMs }));
   }

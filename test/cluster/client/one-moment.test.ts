@@ -74,7 +74,7 @@ describe("snapshot reads", () => {
 
   for (const [reply, cause] of [
     [{ changed: true, key: "x" }, /because other writers kept changing row "x" of table left\./],
-    [{ changed: true }, /because a fragment of table left was split, merged, moved or unavailable/],
+    [{ changed: true }, /because the log of table left could not be checked for writes/],
   ] as const)
     it(`names the cause if the check of its range keeps replying ${JSON.stringify(reply)}`, async () => {
       const { call } = falseCluster(() => undefined);
