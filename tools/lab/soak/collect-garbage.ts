@@ -9,8 +9,9 @@ import { trimMalloc } from "../../../cluster/platform/malloc-trim.js";
 const intervalMs = 20_000;
 
 setFlagsFromString("--expose-gc");
-const collect: () => void = runInNewContext("gc");
+const collect: NodeJS.GCFunction = runInNewContext("gc");
 setInterval(() => {
-  collect();
+  // An ordinary collection keeps its half-empty pages, which may hold two thirds as much again as the live objects.
+  collect({ type: "major", execution: "sync", flavor: "last-resort" });
   if (isMainThread) trimMalloc();
 }, intervalMs).unref();
