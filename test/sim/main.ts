@@ -16,7 +16,7 @@ import { runCombined } from "./combined/run.js";
 import { runLaunches } from "./launch/command.js";
 import { type LaunchCase, launchCases } from "./launch/scenario.js";
 import { coverage } from "./move-cells.js";
-import { type Mutant, maxMutantSeeds, mutants, secondsFor, seedsFor } from "./mutants.js";
+import { isCaughtBy, type Mutant, maxMutantSeeds, mutants, secondsFor, seedsFor } from "./mutants.js";
 import { allFaults, type FaultKind, profileOf } from "./profile.js";
 import { type RunOptions, type RunReport, run } from "./run.js";
 
@@ -156,7 +156,7 @@ async function runShare(options: Options, [from, to]: readonly [number, number],
       features,
     });
     process.stdout.write(`${options.json === true ? JSON.stringify(report) : story(report)}\n`);
-    if (report.passed) continue;
+    if (mutant === undefined ? report.passed : !isCaughtBy(report)) continue;
     process.exitCode = 1;
     if (options.untilFailure === true) return;
   }
@@ -246,7 +246,7 @@ async function hunt(options: Options, mutant: Mutant, from: number, to: number):
   let caught: RunReport | undefined;
   const code = await child(args, (line) => {
     const report = readReport(line);
-    if (report !== undefined && !report.passed) caught ??= report;
+    if (report !== undefined && isCaughtBy(report)) caught ??= report;
   });
   return caught ?? (code === 0 ? `NOT CAUGHT in seeds ${from}..${to}` : "NOT JUDGED: a run ended with the error above");
 }

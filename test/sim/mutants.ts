@@ -2,6 +2,7 @@
 // - They wrap actors or alter the simulated environment. The product contains no code for them.
 // - A mutant that no seed catches reveals a gap in the checkers, and fails the run.
 
+import type { CheckResult } from "../../tools/lab/workload/verdict.js";
 import { copying } from "./mutants/copying.js";
 import { interactions } from "./mutants/interactions.js";
 import { leading } from "./mutants/leading.js";
@@ -45,15 +46,20 @@ export function secondsFor({ seconds }: Mutant): number {
   return seconds ?? usualSeconds;
 }
 
-/** Orders seeds by how early they inject a fault that the mutant needs. */
+/** Puts the mutant's known seed first, and orders the others by how early they inject a fault that it needs. */
 export function seedsFor(
   from: number,
   to: number,
   { needs = [], firstSeed }: Pick<Mutant, "needs" | "firstSeed">,
 ): readonly number[] {
   const seeds = Array.from({ length: Math.max(0, to - from + 1) }, (_, at) => from + at);
-  if (needs.length === 0) return seeds.sort((one, other) => Number(other === firstSeed) - Number(one === firstSeed));
-  const soonestMs = new Map(seeds.map((seed) => [seed, Math.min(...needs.map((kind) => firstStrikeMs(seed, kind)))]));
-  const order = (seed: number): number => Math.min(soonestMs.get(seed) ?? 0, Number.MAX_SAFE_INTEGER);
-  return seeds.sort((one, other) => order(one) - order(other));
+  const soonestMs = (seed: number): number =>
+    seed === firstSeed ? -1 : Math.min(Number.MAX_SAFE_INTEGER, ...needs.map((kind) => firstStrikeMs(seed, kind)));
+  const order = new Map(seeds.map((seed) => [seed, soonestMs(seed)]));
+  return seeds.sort((one, other) => (order.get(one) ?? 0) - (order.get(other) ?? 0));
+}
+
+/** A run that fails only because a checker had too little data has not caught its mutant. */
+export function isCaughtBy({ verdicts }: { readonly verdicts: readonly CheckResult[] }): boolean {
+  return verdicts.some(({ violations }) => violations.length > 0);
 }

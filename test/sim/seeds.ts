@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
 import { passed, describe as text } from "../../tools/lab/workload/verdict.js";
-import { type Mutant, maxMutantSeeds, secondsFor, seedsFor } from "./mutants.js";
+import { isCaughtBy, type Mutant, maxMutantSeeds, secondsFor, seedsFor } from "./mutants.js";
 import type { RunReport } from "./run.js";
 import type { SeedJob } from "./seed-thread.js";
 
@@ -39,7 +39,12 @@ function usedCpuSeconds(): number {
 export function simulations(): Simulations {
   let threads: Piscina<SeedJob, RunReport>;
   before(() => {
-    threads = new Piscina({ filename: new URL("./seed-thread.js", import.meta.url).href });
+    threads = new Piscina({
+      filename: new URL("./seed-thread.js", import.meta.url).href,
+      maxThreads: availableParallelism(),
+      // As for the processes of `main.ts`.
+      resourceLimits: { maxYoungGenerationSizeMb: 192 },
+    });
   });
   after(() => threads.destroy());
 
@@ -67,7 +72,7 @@ export function simulations(): Simulations {
 
   async function isCaught(mutant: Mutant): Promise<boolean> {
     for (const seed of seedsFor(1, maxMutantSeeds, mutant))
-      if (!(await run({ seed, seconds: secondsFor(mutant), nodes: 5, mutant: mutant.name })).passed) return true;
+      if (isCaughtBy(await run({ seed, seconds: secondsFor(mutant), nodes: 5, mutant: mutant.name }))) return true;
     return false;
   }
 

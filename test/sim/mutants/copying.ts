@@ -12,6 +12,7 @@ export const copying: readonly Mutant[] = [
   {
     name: "snapshotWithoutItsLsn",
     what: "a copy replays the log from its last chunk instead of its first, and misses the writes in between",
+    firstSeed: 258,
     needs: ["wipeDisk"],
     tamper: () => {
       const untilLsn = new Map<string, number>();
@@ -39,12 +40,14 @@ export const copying: readonly Mutant[] = [
   {
     name: "resumeFromBehind",
     what: "a copy resumes from a source that is behind its starting LSN",
+    firstSeed: 360,
     needs: ["cutFromLog", "move", "wipeDisk"],
     tamper: resumeFromBehind,
   },
   {
     name: "placeBeforeRows",
     what: "a copy stores its cursor before the chunk's rows",
+    seconds: 4,
     needs: ["wipeDisk"],
     tamper: () => {
       const kept = new Map<string, StoreWrite[]>();
@@ -72,6 +75,7 @@ export const copying: readonly Mutant[] = [
   {
     name: "digestsAlwaysAgree",
     what: "all replicas report the same digests regardless of their contents",
+    firstSeed: 357,
     needs: ["flipBit"],
     seconds: 4,
     tamper: onMessages("shard/", (message) => {
@@ -97,6 +101,7 @@ export const copying: readonly Mutant[] = [
   {
     name: "mendNeverAsked",
     what: "an outvoted replica is never repaired",
+    firstSeed: 357,
     needs: ["flipBit"],
     seconds: 4,
     tamper: onEffects("shard/", (effect) => {

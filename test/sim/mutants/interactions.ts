@@ -17,6 +17,7 @@ export const interactions: readonly Mutant[] = [
   {
     name: "largeCommitAborted",
     what: "a fragment aborts its part of a committed transaction because the part is large",
+    seconds: 4,
     features: ["bulk"],
     tamper: onOps((op) => {
       const phase = op.phase as Fields | undefined;
@@ -32,8 +33,8 @@ export const interactions: readonly Mutant[] = [
   },
   {
     name: "dropSkipsTransactions",
-    firstSeed: 10,
     what: "a table is dropped while it holds the outcome of a transaction",
+    firstSeed: 10,
     features: ["transactions", "drop", "clientExit"],
     tamper: onMessages("router", (message) => {
       const isDrop = message.kind === "request" && String(message.subject).endsWith(".dropTable");
@@ -43,6 +44,7 @@ export const interactions: readonly Mutant[] = [
   {
     name: "unknownReportedAbsent",
     what: "a write with an unknown outcome is reported as not applied",
+    firstSeed: 6,
     features: ["watch", "faults"],
     tamper: onEffects(
       "router",
@@ -54,8 +56,8 @@ export const interactions: readonly Mutant[] = [
   },
   {
     name: "phantomsIgnored",
-    firstSeed: 22,
     what: "a read-only transaction misses rows that enter and leave its filter",
+    firstSeed: 25,
     features: ["transactions", "functions"],
     tamper: onEffects(
       "router",

@@ -11,6 +11,7 @@ export const leading: readonly Mutant[] = [
   {
     name: "leaseFromGrant",
     what: "a node counts its lease from the reply and triples its duration",
+    firstSeed: 49,
     needs: ["leftBehind"],
     tamper: onMessages("node", (message) => {
       const outcome = message.outcome as { kind?: string; body?: Fields } | undefined;
@@ -22,6 +23,7 @@ export const leading: readonly Mutant[] = [
   {
     name: "successorAtOnce",
     what: "a paused or partitioned node is reported as having exited",
+    firstSeed: 49,
     needs: ["leftBehind"],
     prepare: (world) => {
       const watch = (): void => {
@@ -40,6 +42,7 @@ export const leading: readonly Mutant[] = [
   {
     name: "noPromise",
     what: "a replica keeps serving an older epoch after reporting its position",
+    firstSeed: 81,
     needs: ["handOver"],
     tamper: onMessages("shard/", (message) => {
       const request = message.request as Fields | undefined;

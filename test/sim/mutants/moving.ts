@@ -12,6 +12,7 @@ export const moving: readonly Mutant[] = [
   {
     name: "sourceGoesAtOnce",
     what: "the leader removes the source in the record that starts the move",
+    seconds: 4,
     needs: ["move"],
     tamper: () =>
       onRecords((events) =>
@@ -25,6 +26,7 @@ export const moving: readonly Mutant[] = [
   {
     name: "verificationSkipped",
     what: "a primary reports matching replicas without comparing them",
+    seconds: 4,
     needs: ["move"],
     tamper: onEffects("node", (effect) => {
       if (effect.kind !== "ask" || !effect.subject.endsWith(".heartbeat")) return effect;
@@ -39,6 +41,7 @@ export const moving: readonly Mutant[] = [
   {
     name: "handOverUnfenced",
     what: "a demoted primary keeps writing, and the log accepts its appends",
+    seconds: 4,
     needs: ["move", "copyOnWrite", "handOver"],
     prepare: (world) => {
       world.log.fenced = (_writer, { stream }) => !stream.startsWith("FORESHARD_LOG_");
@@ -57,6 +60,7 @@ export const moving: readonly Mutant[] = [
   {
     name: "pullOverwrites",
     what: "a sparse replica does not mark written rows, so a pull overwrites them with older values",
+    firstSeed: 71,
     needs: ["copyOnWrite"],
     tamper: onEffects("shard/", (effect) =>
       effect.kind === "commit" ? { ...effect, writes: effect.writes.filter(({ key }) => key[0] !== markRoom) } : effect,
@@ -65,6 +69,7 @@ export const moving: readonly Mutant[] = [
   {
     name: "deletionComesBack",
     what: "a sparse replica does not mark deletions: a pull brings the deleted row back",
+    firstSeed: 176,
     needs: ["copyOnWrite"],
     tamper: onEffects("shard/", (effect) => {
       if (effect.kind !== "commit") return effect;
@@ -78,6 +83,7 @@ export const moving: readonly Mutant[] = [
   {
     name: "missingIsAbsent",
     what: "a sparse replica loses pulled rows and reports them as absent",
+    seconds: 4,
     needs: ["copyOnWrite"],
     tamper: () => {
       const lsnOf = new Map<string, number>();
@@ -95,6 +101,7 @@ export const moving: readonly Mutant[] = [
   {
     name: "sparseForgotten",
     what: "a sparse replica does not store its missing ranges, and appears complete after a restart",
+    firstSeed: 298,
     needs: ["copyOnWrite"],
     tamper: onEffects("shard/", (effect) => {
       const replica = effect.kind === "commit" ? replicaIn(effect.writes) : undefined;

@@ -46,6 +46,7 @@ export const parking: readonly Mutant[] = [
   {
     name: "parkedRowsForgotten",
     what: "a node keeps the rows of a drained replica without recording that they are parked",
+    seconds: 4,
     features: ["park"],
     tamper: onEffects("node", (effect) =>
       effect.kind === "commit"
@@ -56,12 +57,14 @@ export const parking: readonly Mutant[] = [
   {
     name: "droppedTableStaysParked",
     what: "a node forgets the parked ranges of a dropped table, but keeps their rows",
+    firstSeed: 2,
     features: ["park", "drop"],
     tamper: onEffects("node", (effect) => (isDiscard(effect) ? { ...effect, clears: [] } : effect)),
   },
   {
     name: "compactionLosesWrites",
     what: "the compacted file lacks the commits made while it was being written",
+    seconds: 4,
     needs: ["compaction"],
     features: ["counters", "faults"],
     prepare: (world) => void skipsReplay.add(world),

@@ -22,6 +22,7 @@ export const reading: readonly Mutant[] = [
     name: "alwaysFresh",
     needs: ["cutFromLog"],
     what: "a primary reports LSN 0, so every follower considers itself fresh",
+    firstSeed: 181,
     tamper: onEffects(
       "shard/",
       replied((body) => ("freshLsn" in body ? { ...body, freshLsn: 0 } : body)),
@@ -30,6 +31,7 @@ export const reading: readonly Mutant[] = [
   {
     name: "pageLosesRow",
     what: "a scan's page loses its last row where another page follows",
+    firstSeed: 6,
     tamper: onEffects(
       "router",
       replied((body) =>
@@ -40,6 +42,7 @@ export const reading: readonly Mutant[] = [
   {
     name: "pageRepeatsRow",
     what: "a scan's page shows its last row twice",
+    firstSeed: 6,
     tamper: onEffects(
       "router",
       replied((body) =>
@@ -52,6 +55,7 @@ export const reading: readonly Mutant[] = [
   {
     name: "feedSkips",
     what: "a poll of a change feed loses its first change where there are several",
+    firstSeed: 2,
     tamper: onEffects(
       "router",
       replied((body) =>
@@ -62,6 +66,7 @@ export const reading: readonly Mutant[] = [
   {
     name: "feedStandsStill",
     what: "a poll of a change feed gives back a cursor from before its changes",
+    firstSeed: 2,
     tamper: () => {
       let before: unknown;
       return onEffects(
@@ -91,6 +96,7 @@ export const reading: readonly Mutant[] = [
   {
     name: "manyInWrongOrder",
     what: "getMany answers in the order in which the fragments answered",
+    seconds: 4,
     tamper: onEffects(
       "router",
       replied((body) =>
@@ -101,6 +107,7 @@ export const reading: readonly Mutant[] = [
   {
     name: "cursorIgnoresKey",
     what: "an ordered scan resumes by value alone, so rows with equal values are lost or repeated",
+    seconds: 4,
     features: ["ordered"],
     tamper: onOps((op) => {
       const order = op.order as Fields | undefined;
@@ -111,6 +118,7 @@ export const reading: readonly Mutant[] = [
   {
     name: "frontierDropped",
     what: "a fragment that stopped early in an index reports that it has no further rows",
+    seconds: 4,
     features: ["ordered"],
     tamper: onEffects("shard/", (effect) => {
       if (effect.kind !== "tell" || !("done" in effect.message) || !Array.isArray(effect.message.done)) return effect;

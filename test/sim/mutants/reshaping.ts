@@ -13,12 +13,14 @@ export const reshaping: readonly Mutant[] = [
   {
     name: "splitForgetsRequests",
     what: "the child of a split does not inherit the request ids",
+    firstSeed: 451,
     needs: ["split"],
     tamper: forgetsRequests("split"),
   },
   {
     name: "splitLosesRows",
     what: "a split deletes the rows that it gives to the new fragment",
+    seconds: 4,
     needs: ["split"],
     tamper: onReshaping("split", (effect, replicas) => {
       const [, upper] = [...replicas].sort((a, b) => compareBytes(a.range.from, b.range.from));
@@ -29,6 +31,7 @@ export const reshaping: readonly Mutant[] = [
   {
     name: "splitElsewhere",
     what: "the ledger and the log record different split keys",
+    seconds: 4,
     needs: ["split"],
     tamper: () =>
       onRecords((events) =>
@@ -38,12 +41,14 @@ export const reshaping: readonly Mutant[] = [
   {
     name: "mergeForgetsRequests",
     what: "a merge drops the right fragment's request ids",
+    firstSeed: 77,
     needs: ["merge"],
     tamper: forgetsRequests("merge"),
   },
   {
     name: "mergeChangesAnswers",
     what: "after a merge, retried requests return the wrong version",
+    firstSeed: 77,
     needs: ["merge"],
     tamper: onReshaping("merge", (effect) => ({
       ...effect,
@@ -59,6 +64,7 @@ export const reshaping: readonly Mutant[] = [
   {
     name: "splitMiscounts",
     what: "the child of a split counts one row too many on every replica",
+    seconds: 4,
     needs: ["split"],
     tamper: onReshaping("split", (effect, replicas) => {
       const [, upper] = [...replicas].sort((a, b) => compareBytes(a.range.from, b.range.from));
@@ -73,6 +79,7 @@ export const reshaping: readonly Mutant[] = [
   {
     name: "mergeHidesChanges",
     what: "a watcher silently misses the last changes of a merged fragment",
+    seconds: 4,
     features: ["watch", "split", "merge"],
     tamper: onOps((op) =>
       op.merged === undefined ? op : { ...op, filter: { field: ["absent"], op: "eq", value: 1 } },

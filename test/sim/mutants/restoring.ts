@@ -8,18 +8,21 @@ export const restoring: readonly Mutant[] = [
   {
     name: "tornRestore",
     what: "a continuous backup dates each part of a transaction by its own fragment, so a restore can cut it",
+    seconds: 4,
     features: ["transactions", "pitr"],
     tamper: onJournal((entry) => ({ ...entry, events: entry.events.filter(([kind]) => kind === "row") })),
   },
   {
     name: "restoreKeepsDeletedRows",
     what: "a continuous backup misses deletions",
+    seconds: 4,
     features: ["pitr"],
     tamper: onJournal((entry) => ({ ...entry, events: entry.events.filter((event) => event.at(3) !== null) })),
   },
   {
     name: "loadWithoutFiles",
     what: "a replica reports the files of a bulk load as durable, although it has not attached them",
+    seconds: 4,
     features: ["index"],
     files: true,
     tamper: onEffects("shard/", (effect) => {

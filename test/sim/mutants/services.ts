@@ -25,12 +25,14 @@ export const services: readonly Mutant[] = [
   {
     name: "entryLeftBySplit",
     what: "after a split, an index keeps entries for old values",
+    firstSeed: 249,
     needs: ["split"],
     tamper: withoutEntries(({ value }, { writes }) => value === undefined && replicaIn(writes)?.cut !== undefined),
   },
   {
     name: "copyWithoutEntries",
     what: "a copy creates no index entries",
+    firstSeed: 405,
     needs: ["wipeDisk", "move"],
     tamper: withoutEntries((_write, { writes }) => {
       const replica = replicaIn(writes);
@@ -40,6 +42,7 @@ export const services: readonly Mutant[] = [
   {
     name: "rowsOutliveTheirEnd",
     what: "rows live four times as long as their TTL",
+    seconds: 4,
     tamper: onOps((op) =>
       withSteps(op, (step) => {
         const { afterMs } = (step.expiry ?? {}) as { afterMs?: number };
@@ -55,6 +58,7 @@ export const services: readonly Mutant[] = [
   {
     name: "roomForEverybody",
     what: "the leader grants each node more rows than the quota allows",
+    seconds: 4,
     tamper: onMessages("node", (message) => {
       const outcome = message.outcome as { body?: Fields } | undefined;
       const shares = outcome?.body?.quotas;
@@ -67,6 +71,7 @@ export const services: readonly Mutant[] = [
   {
     name: "valueTakenTwice",
     what: "a row claims a unique value that another row has",
+    seconds: 4,
     tamper: onOps((op) =>
       op.phase !== undefined && Array.isArray(op.steps) ? { ...op, steps: op.steps.map(unconditional) } : op,
     ),
@@ -74,6 +79,7 @@ export const services: readonly Mutant[] = [
   {
     name: "oldRowsNotEntered",
     what: "a unique index is reported as ready without a backfill of existing rows",
+    seconds: 4,
     tamper: onEffects("shard/", (effect) => {
       if (effect.kind !== "ask" || effect.subject !== subjects.settle) return effect;
       const body = effect.body as Fields;

@@ -19,6 +19,7 @@ export const sharing: readonly Mutant[] = [
   {
     name: "sharedUnfenced",
     what: "the log ignores the expected sequence of shared messages",
+    firstSeed: 453,
     needs: ["leftBehind", "cutFromLog"],
     prepare: (world) => {
       world.log.fenced = (_writer, { stream, subject }) => !isShared(stream, subject);
@@ -27,6 +28,7 @@ export const sharing: readonly Mutant[] = [
   {
     name: "takenWithoutBarrier",
     what: "a new primary reads its predecessor's shared subject without fencing it",
+    firstSeed: 453,
     needs: ["leftBehind", "cutFromLog"],
     tamper: onMessages("node", (message) => {
       const query = message.query as Query | undefined;
@@ -37,6 +39,7 @@ export const sharing: readonly Mutant[] = [
   {
     name: "returnedIsStored",
     what: "a record in a rejected shared message is acknowledged",
+    firstSeed: 114,
     needs: ["leftBehind", "cutFromLog"],
     tamper: onMessages("shard/", (message) =>
       message.outcome === "returned" ? ({ ...message, outcome: "stored" } as Message) : message,
@@ -45,6 +48,7 @@ export const sharing: readonly Mutant[] = [
   {
     name: "sharedAppliedByAll",
     what: "a node applies all records of a shared message, also of fragments that it does not hold",
+    seconds: 4,
     prepare: (world) => {
       world.log.onStored.push((stream, { subject, bytes }) => {
         if (!isShared(stream, subject)) return;
@@ -68,6 +72,7 @@ export const sharing: readonly Mutant[] = [
   {
     name: "movedLogUnfenced",
     what: "the log ignores the expected sequence in segments after the first",
+    firstSeed: 453,
     needs: ["leftBehind", "cutFromLog"],
     prepare: (world) => {
       world.log.fenced = (_writer, { subject }) => segmentOfSubject(subject) === 0;
@@ -76,6 +81,7 @@ export const sharing: readonly Mutant[] = [
   {
     name: "subscriptionNeverWidens",
     what: "a node does not subscribe to the subjects of a replica that it gains",
+    seconds: 4,
     tamper: onEffects("node", (effect) => (effect.kind === "refilter" ? undefined : effect)),
   },
 ];

@@ -22,6 +22,7 @@ export const tenants: readonly Mutant[] = [
   {
     name: "tenantLeak",
     what: "a scan with a tenant credential returns the rows of other tenants",
+    seconds: 4,
     features: ["credentials"],
     tamper: onOps((op) =>
       op.op === "scan" && (op.filter as Fields)?.op === "tenant" ? { ...op, filter: undefined } : op,
@@ -30,6 +31,7 @@ export const tenants: readonly Mutant[] = [
   {
     name: "tenantWatchLeak",
     what: "a watch with a tenant credential reports the changes of other tenants",
+    seconds: 4,
     features: ["credentials"],
     // The node checks a watch's result against the credential too, so removing only the filter leaks nothing.
     tamper: onParts((part) => {
@@ -42,6 +44,7 @@ export const tenants: readonly Mutant[] = [
   {
     name: "credentialIgnored",
     what: "a node executes the operations of a tenant credential without checking them",
+    seconds: 4,
     features: ["credentials"],
     tamper: onParts(withoutCredential),
   },

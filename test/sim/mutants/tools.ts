@@ -20,9 +20,9 @@ export interface Mutant {
   readonly features?: readonly Feature[];
   /** Needs stores that take files. */
   readonly files?: true;
-  /** Virtual seconds of fault injection per run, if the default is not enough. */
+  /** Virtual seconds of fault injection per run, if fewer than the default suffice. */
   readonly seconds?: number;
-  /** A seed that is known to expose a rare bug. Without `needs`, it is tried first. */
+  /** A seed that has exposed a rare bug. It is tried first, which only saves time. */
   readonly firstSeed?: number;
   /** Called once per run, so the result may keep state. */
   tamper?(): Tamper;

@@ -16,6 +16,7 @@ export const transactions: readonly Mutant[] = [
   {
     name: "refusalNotLogged",
     what: "a participant prepares a transaction after it was aborted or voted no",
+    seconds: 4,
     prepare: (world) => hurried(world),
     tamper: () => {
       const late = delayed(({ kind, ...phase }) => kind === "prepare" && !("others" in phase), 300);
@@ -28,6 +29,7 @@ export const transactions: readonly Mutant[] = [
   {
     name: "outcomeForgotten",
     what: "the home forgets a commit before all participants know of it",
+    seconds: 4,
     tamper: () =>
       both(
         delayed(({ kind }) => kind === "end"),
@@ -37,16 +39,19 @@ export const transactions: readonly Mutant[] = [
   {
     name: "readsNotGuarded",
     what: "a transaction's reads are not validated at commit",
+    seconds: 4,
     tamper: onOps((op) => withSteps(op, (step) => (step.act === "check" ? { ...step, ifVersion: undefined } : step))),
   },
   {
     name: "versionTakenLate",
     what: "a transaction validates a row's version at lock time instead of the version that it read",
+    seconds: 4,
     tamper: onOps((op) => withSteps(op, (step) => ({ ...step, ifVersion: undefined }))),
   },
   {
     name: "locksLost",
     what: "the lock index is not stored, so locks are lost in a split or restart",
+    firstSeed: 2,
     tamper: () =>
       both(
         delayed(({ kind }) => kind === "end"),
@@ -60,6 +65,7 @@ export const transactions: readonly Mutant[] = [
   {
     name: "phantomBeforeCommit",
     what: "a transaction that scans and writes checks only the rows that it saw, so a new row goes unnoticed",
+    firstSeed: 2,
     features: ["functions"],
     tamper: onMessages("router", (message) => {
       const body = message.body as Fields | undefined;

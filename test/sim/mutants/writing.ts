@@ -11,6 +11,7 @@ export const writing: readonly Mutant[] = [
   {
     name: "appendUnfenced",
     what: "the log ignores the expected sequence of data records",
+    seconds: 4,
     prepare: (world) => {
       world.log.fenced = (_writer, { stream }) => !stream.startsWith("FORESHARD_LOG_");
     },
@@ -18,6 +19,7 @@ export const writing: readonly Mutant[] = [
   {
     name: "ledgerUnfenced",
     what: "a leader appends to the ledger without an expected sequence",
+    firstSeed: 9,
     prepare: (world) => {
       world.log.fenced = (_writer, { stream }) => !stream.startsWith("FORESHARD_LEDGER_");
     },
@@ -25,6 +27,7 @@ export const writing: readonly Mutant[] = [
   {
     name: "unknownIsStored",
     what: "an append with an unknown outcome is acknowledged",
+    firstSeed: 5,
     tamper: () => {
       const expected = new Map<string, number>();
       return {
@@ -46,6 +49,7 @@ export const writing: readonly Mutant[] = [
   {
     name: "requestIdsForgotten",
     what: "every retry is treated as a new request",
+    seconds: 4,
     tamper: onOps((op) =>
       op.op === "write" ? { ...op, requestId: `${String(op.requestId).slice(0, 40)}.${++drawn}` } : op,
     ),
@@ -53,6 +57,7 @@ export const writing: readonly Mutant[] = [
   {
     name: "windowNotReplicated",
     what: "request ids are not stored, so a restart loses them",
+    seconds: 4,
     tamper: onEffects("shard/", (effect) => {
       if (effect.kind !== "commit") return effect;
       const { from, to } = { from: windowRange(0).from, to: windowRange(2 ** 40).from };
@@ -63,6 +68,7 @@ export const writing: readonly Mutant[] = [
   {
     name: "rowLostInCommit",
     what: "a replica now and then loses one row of a record that it applies",
+    seconds: 4,
     tamper: () => {
       let commits = 0;
       return onEffects("shard/", (effect) => {
@@ -75,6 +81,7 @@ export const writing: readonly Mutant[] = [
   {
     name: "batchSplit",
     what: "only the first half of a batch is applied",
+    seconds: 4,
     tamper: onEffects("shard/", (effect) => {
       if (effect.kind !== "commit") return effect;
       const rows = rowWrites(effect.writes);
@@ -85,6 +92,7 @@ export const writing: readonly Mutant[] = [
   {
     name: "positionAhead",
     what: "a replica writes its position, and its rows only with the next record",
+    seconds: 4,
     tamper: () => {
       const kept = new Map<string, StoreWrite[]>();
       return onEffects("shard/", (effect, { host, actor }) => {
@@ -101,6 +109,7 @@ export const writing: readonly Mutant[] = [
   {
     name: "appliesOutOfOrder",
     what: "a replica applies the rows of every second record after those of the next one",
+    seconds: 4,
     tamper: () => {
       const kept = new Map<string, StoreWrite[]>();
       return onEffects("shard/", (effect, { host, actor }) => {
@@ -129,6 +138,7 @@ export const writing: readonly Mutant[] = [
   {
     name: "trimsTooEarly",
     what: "the log is trimmed completely while a replica is down, regardless of what is durable",
+    firstSeed: 9,
     prepare: (world) => {
       const trim = (): void => {
         const missing = world.seatsOf("node").some(({ host }) => host === undefined || host.paused);
@@ -144,6 +154,7 @@ export const writing: readonly Mutant[] = [
   {
     name: "conditionsIgnored",
     what: "ifVersion is ignored",
+    seconds: 4,
     tamper: onOps((op) => {
       if (!Array.isArray(op.steps)) return op;
       return { ...op, steps: (op.steps as readonly Fields[]).map(({ ifVersion: _, ...step }) => step) };
@@ -152,6 +163,7 @@ export const writing: readonly Mutant[] = [
   {
     name: "insertReplaces",
     what: "insert overwrites an existing row",
+    seconds: 4,
     tamper: onOps((op) => {
       if (!Array.isArray(op.steps)) return op;
       return {
