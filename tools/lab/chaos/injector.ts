@@ -1,7 +1,8 @@
 // The main loop of a chaos run: injects a fault, ends it, and measures the time until all fragments are available.
 // - The next injection waits for recovery from the previous one.
 // - A fault that finds no target is requeued and not counted.
-// - The run is extended, up to twice its duration, until every kind of fault has been injected.
+// - The run is extended until every kind of fault has been tried, and up to twice its duration until each has found a
+//   target.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../cluster/nats-server/until.js";
@@ -36,11 +37,13 @@ export async function injectFaults(
   const { cluster } = stage.fixture;
   const plan = createFaultPlan(random, kinds);
   const healed: InjectionResult[] = [];
+  const tried = new Set<FaultKind>();
   const beganMs = performance.now();
   const isOver = (): boolean => {
     const spentMs = performance.now() - beganMs;
     const wasInjected = (name: string): boolean => healed.some((scheduled) => scheduled.kinds.includes(name));
-    return spentMs >= 2 * durationMs || (spentMs >= durationMs && kinds.every(({ name }) => wasInjected(name)));
+    if (spentMs >= 2 * durationMs) return kinds.every((kind) => tried.has(kind));
+    return spentMs >= durationMs && kinds.every(({ name }) => wasInjected(name));
   };
   const slowMs = await stage.fixture.prober.calibrate(baselineMs);
   stage.log(`baseline measured; replies slower than ${Math.round(slowMs)} ms now count as unavailability`);
@@ -48,7 +51,10 @@ export async function injectFaults(
     const scheduled = plan.next();
     await sleep(scheduled.afterMs);
     const injected = await strike(stage, scheduled);
-    for (const { kind } of scheduled.faults) if (!injected.some((one) => one.kind === kind)) plan.putBack(kind);
+    for (const { kind } of scheduled.faults) {
+      tried.add(kind);
+      if (!injected.some((one) => one.kind === kind)) plan.putBack(kind);
+    }
     if (injected.length > 0) healed.push(await heal(stage, injected));
     if (cluster.hasEnded()) throw new Error(`the cluster exited:\n${await logTail(cluster.logFile)}`);
   }

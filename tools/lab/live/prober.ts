@@ -81,7 +81,9 @@ export class Prober {
   async calibrate(forMs: number): Promise<number> {
     for (const chain of this.chains) chain.longestMs = 0;
     await sleep(forMs);
-    const longestMs = Math.max(0, ...this.chains.map((chain) => chain.longestMs));
+    // On a slow machine, the slowest probes are still in flight.
+    const inFlightMs = ({ beganMs }: Chain): number => (beganMs === 0 ? 0 : performance.now() - beganMs);
+    const longestMs = Math.max(0, ...this.chains.flatMap((chain) => [chain.longestMs, inFlightMs(chain)]));
     this.slowMs = Math.min(maxSlowMs, Math.max(this.options.slowMs, 2 * longestMs));
     return this.slowMs;
   }
