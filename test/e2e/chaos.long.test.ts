@@ -29,8 +29,7 @@ describe("chaos", () => {
   after(() => rm(folder, { recursive: true, force: true }));
 
   it("loses nothing when one node is killed and another partly partitioned, and records a valid history", async function () {
-    // The run itself allows each of its two recoveries 60 s, and decides whether they were too slow.
-    this.timeout(300_000);
+    this.timeout(120_000);
     const file = join(folder, "history.jsonl");
     const ended = await run("chaos.js", [
       "--duration",
