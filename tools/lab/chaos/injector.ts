@@ -34,7 +34,7 @@ export async function injectFaults(
   durationMs: number,
   random: Random,
 ): Promise<readonly InjectionResult[]> {
-  const { cluster } = stage.fixture;
+  const { cluster, prober } = stage.fixture;
   const plan = createFaultPlan(random, kinds);
   const healed: InjectionResult[] = [];
   const tried = new Set<FaultKind>();
@@ -45,8 +45,10 @@ export async function injectFaults(
     if (spentMs >= 2 * durationMs) return kinds.every((kind) => tried.has(kind));
     return spentMs >= durationMs && kinds.every(({ name }) => wasInjected(name));
   };
-  const slowMs = await stage.fixture.prober.calibrate(baselineMs);
-  stage.log(`baseline measured; replies slower than ${Math.round(slowMs)} ms now count as unavailability`);
+  const slowMs = await prober.calibrate(baselineMs);
+  stage.log(
+    `baseline measured; probes pause for ${Math.round(prober.pauseMs)} ms, and replies slower than ${Math.round(slowMs)} ms count as unavailability`,
+  );
   while (!isOver()) {
     const scheduled = plan.next();
     await sleep(scheduled.afterMs);

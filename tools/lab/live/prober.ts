@@ -2,7 +2,8 @@
 // - Probes leave no rows: they read and delete an unused key. A delete is logged like any other write.
 // - Recovery is the time after which all probes succeed within `slowMs`. A fragment that replies under its old lease
 //   and then stops has not recovered.
-// - `calibrate` adjusts `slowMs` to the machine's background load while the cluster is healthy.
+// - `calibrate` adjusts `slowMs` to the machine's background load while the cluster is healthy. The interval between
+//   probes grows by the same amount, because on a slow machine the probes would delay the recovery they measure.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import * as z from "zod";
@@ -10,7 +11,7 @@ import type { ProbeKey } from "./locations.js";
 import type { QueryClient } from "./query-client.js";
 
 export interface ProberOptions {
-  /** Interval between probes of one fragment. */
+  /** Interval between probes of one fragment, before calibration. */
   readonly pauseMs: number;
   /** A slower reply counts as an outage. */
   readonly slowMs: number;
@@ -65,6 +66,11 @@ export class Prober {
   ) {
     this.slowMs = options.slowMs;
     this.chains = keys.flatMap((key) => kinds.map((kind) => emptyChain(key, kind)));
+  }
+
+  /** The current interval between probes of one fragment. */
+  get pauseMs(): number {
+    return this.options.pauseMs + this.slowMs - this.options.slowMs;
   }
 
   start(): void {
@@ -129,7 +135,7 @@ export class Prober {
       if (isAnswered && endedMs - beganMs <= this.slowMs) chain.quickAtMs = beganMs;
       else chain.outages.push({ beganMs, endedMs });
       if (chain.outages.length > outagesKept) chain.outages.shift();
-      await sleep(this.options.pauseMs);
+      await sleep(this.pauseMs);
     }
   }
 
