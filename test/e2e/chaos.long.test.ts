@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as z from "zod";
+import { featuresOf } from "../../tools/lab/workload/features.js";
 import type { Entry } from "../../tools/lab/workload/keys/history.js";
 import { entryLine, historyOf } from "../../tools/lab/workload/keys/history-file.js";
 import { unwrap } from "../cluster/nats-server/support.js";
@@ -28,44 +29,52 @@ describe("chaos", () => {
   });
   after(() => rm(folder, { recursive: true, force: true }));
 
-  it("loses nothing when one node is killed and another partly partitioned, and records a valid history", async function () {
-    this.timeout(120_000);
-    const file = join(folder, "history.jsonl");
-    const ended = await run("chaos.js", [
-      "--duration",
-      "7s",
-      "--seed",
-      "5",
-      "--nodes",
-      "3",
-      "--faults",
-      "node,hostCutOneWay",
-      "--history",
-      file,
-      "--json",
-    ]);
-    assert.notEqual(ended.text, "", `chaos printed no outcome:\n${ended.progress}`);
-    const found = outcome.parse(JSON.parse(ended.text));
-    assert.ok(found.writes.acknowledged > 0 && found.receipts.acknowledged > 0, "nothing was written");
-    assert.ok(
-      Object.values(found.struck).every((times) => times > 0),
-      JSON.stringify(found.struck),
-    );
-    assert.deepEqual(found.lost, []);
-    assert.equal(found.receipts.lost + found.receipts.strange, 0);
-    assert.equal(ended.code, 0, `${ended.progress}\n${ended.text}`);
-    assert.equal(found.passed, true);
+  // All of the seed's features at once overload two slow cores, even without a fault.
+  for (const half of [0, 1]) {
+    const features = featuresOf(5)
+      .filter((_, at) => at % 2 === half)
+      .join();
+    it(`loses nothing when one node is killed and another partly partitioned, and records a valid history (${features})`, async function () {
+      this.timeout(120_000);
+      const file = join(folder, `history${half}.jsonl`);
+      const ended = await run("chaos.js", [
+        "--duration",
+        "7s",
+        "--seed",
+        "5",
+        "--nodes",
+        "3",
+        "--faults",
+        "node,hostCutOneWay",
+        "--features",
+        features,
+        "--history",
+        file,
+        "--json",
+      ]);
+      assert.notEqual(ended.text, "", `chaos printed no outcome:\n${ended.progress}`);
+      const found = outcome.parse(JSON.parse(ended.text));
+      assert.ok(found.writes.acknowledged > 0 && found.receipts.acknowledged > 0, "nothing was written");
+      assert.ok(
+        Object.values(found.struck).every((times) => times > 0),
+        JSON.stringify(found.struck),
+      );
+      assert.deepEqual(found.lost, []);
+      assert.equal(found.receipts.lost + found.receipts.strange, 0);
+      assert.equal(ended.code, 0, `${ended.progress}\n${ended.text}`);
+      assert.equal(found.passed, true);
 
-    const judged = await run("judge.js", [file]);
-    assert.equal(judged.code, 0, judged.progress);
-    const history = unwrap(historyOf(await readFile(file, "utf8")));
-    assert.ok(history.length > found.writes.acknowledged, "the file holds too little");
-    const spoilt = join(folder, "spoilt.jsonl");
-    await writeFile(spoilt, `${withLostRows(history).map(entryLine).join("\n")}\n`);
-    const caught = await run("judge.js", [spoilt]);
-    assert.equal(caught.code, 1);
-    assert.match(caught.progress, /linearizable: \d+ violation/);
-  });
+      const judged = await run("judge.js", [file]);
+      assert.equal(judged.code, 0, judged.progress);
+      const history = unwrap(historyOf(await readFile(file, "utf8")));
+      assert.ok(history.length > found.writes.acknowledged, "the file holds too little");
+      const spoilt = join(folder, "spoilt.jsonl");
+      await writeFile(spoilt, `${withLostRows(history).map(entryLine).join("\n")}\n`);
+      const caught = await run("judge.js", [spoilt]);
+      assert.equal(caught.code, 1);
+      assert.match(caught.progress, /linearizable: \d+ violation/);
+    });
+  }
 
   it("explains an invalid option", async () => {
     const wrong: readonly (readonly [readonly string[], RegExp])[] = [
