@@ -12,6 +12,10 @@ jobs:
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        job: [main, extended]
     # .ci/run needs root on Debian. The full-disk tests mount file systems, and --init reaps killed processes.
     container:
       image: node:26-bookworm
@@ -26,7 +30,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.job }}
 
   python:
     runs-on: ubuntu-latest
