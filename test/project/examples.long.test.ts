@@ -19,15 +19,12 @@ const importer = {
 describe("worked example", function () {
   this.timeout(240_000);
   let cluster: EmbeddedCluster;
-  const said = new Map<string, Promise<string>>();
 
   before(async () => {
     cluster = await startCluster({ nodes: 3, forecasters: 1, sampleIntervalMs: 500, users: [importer] });
     // On a busy machine the planner may split a fragment that a page shows.
     const db = await cluster.connect();
     await db.admin.setPolicy({ mode: "static" });
-    for (const name of examples) said.set(name, run(name));
-    await Promise.allSettled(said.values());
   });
   after(() => cluster?.stop());
 
@@ -50,7 +47,7 @@ describe("worked example", function () {
     it(`${name} prints the documented output`, async () => {
       const page = await readFile(join(root, "docs", "examples", `${name}.md`), "utf8");
       const [, promised] = /^```text\n([\s\S]*?)^```$/m.exec(page) ?? [];
-      assert.equal(await said.get(name), promised);
+      assert.equal(await run(name), promised);
     });
 
     it(`${name} appears verbatim on its page`, async () => {
