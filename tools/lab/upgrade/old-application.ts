@@ -19,6 +19,8 @@ const deadline = { deadlineMs: 20_000 };
 export class OldApplication {
   /** Keys of the receipts of acknowledged transfers. */
   readonly acknowledged: string[] = [];
+  /** The number of failed transfers for each error code. */
+  readonly failures: Record<string, number> = {};
   private attempts = 0;
   private isRunning = true;
   private transfers: Promise<void> = Promise.resolve();
@@ -45,7 +47,11 @@ export class OldApplication {
     application.transfers = closedLoop(
       callers,
       () => application.isRunning && !cleanup.hasStarted(),
-      () => application.transfer(db, random).catch(() => sleep(100)),
+      () =>
+        application.transfer(db, random).catch((error: FaultError) => {
+          application.failures[error.code] = (application.failures[error.code] ?? 0) + 1;
+          return sleep(100);
+        }),
     );
     return application;
   }

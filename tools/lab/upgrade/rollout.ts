@@ -103,9 +103,14 @@ export class Rollout {
     });
     const before = application.acknowledged.length;
     await sleep(dwellMs);
-    await waitFor(`the 0.4 client to commit (${step})`, async () => application.acknowledged.length > before + 5);
+    const transfers = (): string =>
+      `${application.acknowledged.length} transfers, failed: ${JSON.stringify(application.failures)}`;
+    await waitFor(`the 0.4 client to commit (${step})`, async () => {
+      if (application.acknowledged.length <= before + 5) throw new Error(transfers());
+      return true;
+    });
     this.completed.push(step);
-    printProgress(`  ${process.uptime().toFixed(0)} s: ${step}`);
+    printProgress(`  ${process.uptime().toFixed(0)} s: ${step} (${transfers()})`);
   }
 }
 
