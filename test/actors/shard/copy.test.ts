@@ -121,6 +121,28 @@ describe("shard: copying", () => {
       assert.deepEqual([lagging.state, lagging.lsn], ["following", n1.lsn]);
     });
 
+  it("a replica with abandoned records accepts a shorter history from a later epoch", () => {
+    const { log, n1 } = servingAlone();
+    const [n2, lagging] = [new Node("n2", log), new Node("n3", log)];
+    n1.exec(put("kept", 1));
+    n2.assign(1, "n1", ["n1"]);
+    for (let n = 0; n < 6; n++) n1.exec(put("lost", n));
+    log.lose(6);
+    n2.assign(2, "n2", []);
+    n2.lease(1e9);
+    lagging.assign(2, "n2", ["n2"]);
+    for (let n = 0; n < 6; n++) n2.exec(put("new", n));
+    assert.ok(Number(lagging.lsn) < Number(n1.lsn));
+    n1.assign(2, "n2", ["n3"]);
+    assert.equal(n1.state, "copying");
+    finish(n1, lagging);
+    assert.deepEqual([n1.state, n1.lsn], ["following", n2.lsn]);
+    assert.deepEqual(
+      ["kept", "lost", "new"].map((key) => n1.sees(key)),
+      [{ n: 1 }, "no row", { n: 5 }],
+    );
+  });
+
   it("buffers records delivered during the copy instead of reading them again", () => {
     const { log, n1, n2 } = trimmed();
     n2.letAnswer(n1);
