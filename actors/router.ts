@@ -84,7 +84,7 @@ export function createRouter(config: RouterConfig, { hash }: RouterPorts): Route
   const reports = new ShedReports();
   const queues = new NodeQueues(config, { tickets, locations, windows, reports });
   const dispatcher = new Dispatcher(config, { queues, locations, source, reports, windows });
-  const tracker = createRequestTracker(dispatcher, { ...config, cachesTables: config.reach === "edge" });
+  const tracker = createRequestTracker(dispatcher, config);
   const leaders = createLeaders(config, tracker, locations, tickets);
   const startSubrequest: StartSubrequest = (request, context) => requestHandler.startSubrequest(request, context);
   const tableChanges = createTableChanges(config, tracker, locations, leaders, hash, startSubrequest);

@@ -19,6 +19,7 @@ import { type Fault, fail, fault, ok, type Result } from "../../src/base/kernel/
 import { type Fields, isFields } from "../../src/base/kernel/fields.js";
 import type { Tickets } from "../../src/base/kernel/tickets.js";
 import { isName, subjects } from "../../src/base/names/subjects.js";
+import { ownedKeys } from "../../src/control/quota/quota.js";
 import { type ClusterServices, clusterOps } from "./cluster-ops.js";
 import { unknownOperation, unknownTable } from "./errors.js";
 import type { Locations } from "./locations.js";
@@ -42,6 +43,14 @@ export function needsView(op: string): boolean {
 /** The operations whose field `name` is an existing table. */
 const namesTable: readonly OperationName[] = ["table", "alterTable", "dropTable"];
 
+function tablesNamed(op: OperationName, { name, table, keys }: Fields): readonly string[] {
+  if (op !== "setQuota") return [namesTable.includes(op) ? name : table].filter(isName);
+  return [keys]
+    .flat()
+    .map((key) => typeof key === "string" && ownedKeys(key).table)
+    .filter(isName);
+}
+
 export function createClusterRequests(services: ClusterServices, tickets: Tickets): ClusterRequests {
   const { tracker, locations, leaders } = services;
   const forwarded = new Map<Ticket, { readonly pending: PendingRequest; readonly nobody: Fault }>();
@@ -54,13 +63,20 @@ export function createClusterRequests(services: ClusterServices, tickets: Ticket
     return [pending.trace === undefined ? ask : { ...ask, behalf: [{ trace: pending.trace }] }];
   }
 
-  /** Another router may have created the table a moment ago, so it is reported as unknown only from a current view. */
+  /** Another router may have created a table a moment ago, so it is reported as unknown only from a current view. */
   function whenCurrent(pending: PendingRequest, op: OperationName, fields: Fields, context: Context): Effects {
-    const table = namesTable.includes(op) ? fields.name : fields.table;
-    if (!isName(table) || locations.table(table) !== undefined) return carryOut(pending, op, fields, context);
-    return services.barrier.wait(pending, locations.partitionOf(table), (later) =>
-      carryOut(pending, op, fields, later),
-    );
+    const isKnown = (name: string): boolean => {
+      const id = locations.table(name)?.def.id;
+      return id !== undefined && id === (fields.id ?? id);
+    };
+    // An event that names no table applies to all that fit it.
+    const partitions =
+      op === "expect"
+        ? locations.views().map(({ partition }) => partition)
+        : tablesNamed(op, fields)
+            .filter((name) => !isKnown(name))
+            .map(locations.partitionOf);
+    return services.barrier.waitForAll(pending, partitions, context, (later) => carryOut(pending, op, fields, later));
   }
 
   function carryOut(pending: PendingRequest, op: OperationName, fields: Fields, context: Context): Effects {

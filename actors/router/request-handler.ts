@@ -1,13 +1,16 @@
 // Registers and decodes each request, and passes it to the handler for its operation.
 // - Handlers receive only validated requests.
 // - If the views are not loaded or the table is unknown, a request waits briefly, since the table may be new.
+// - A table or key is rejected only from a current view, because another router may have acknowledged a change.
 
 import { dataOperationNames, isDataOperation } from "../../src/api/protocol/data-operations.js";
 import { scopeFault, transactOp } from "../../src/api/protocol/transaction-scope.js";
+import { isTenantKeyChanged } from "../../src/api/tenant/planned-key.js";
 import { limits } from "../../src/base/config/limits.js";
 import type { Context } from "../../src/base/kernel/context.js";
 import type { Effect, Effects, Request } from "../../src/base/kernel/effect.js";
 import { none } from "../../src/base/kernel/effect.js";
+import type { Fault } from "../../src/base/kernel/fault.js";
 import { fieldsOf } from "../../src/base/kernel/fields.js";
 import { subjects } from "../../src/base/names/subjects.js";
 import { isTenantUser } from "../../src/base/names/users.js";
@@ -18,7 +21,7 @@ import type { Query } from "../../src/data/query/query.js";
 import { decodeUpdateRange } from "../../src/data/query/update-range.js";
 import { type ClientGroups, groupOf } from "../../src/prediction/load/group.js";
 import { type ClusterRequests, needsView } from "./cluster-requests.js";
-import { unknownOperation, unknownTable } from "./errors.js";
+import { tableGone, unknownOperation, unknownTable } from "./errors.js";
 import type { Leaders } from "./leaders.js";
 import type { Located, ViewSource } from "./locations.js";
 import { startAggregate } from "./queries/aggregate.js";
@@ -95,7 +98,7 @@ export interface RequestHandlerParts {
 
 export function createRequestHandler(services: Services, parts: RequestHandlerParts): RequestHandler {
   const { clusterRequests: cluster, transactions, rangeDeletes, forwardedSteps, subrequests, source } = parts;
-  const { tracker, locations, hash } = services;
+  const { tracker, locations, barrier, hash } = services;
   const recoveries = new Recoveries(services);
   const starters: Starters = { ...readers, write: writer(transactions) };
   let waiting: Waiting[] = [];
@@ -115,7 +118,7 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
   }
 
   function execute(pending: PendingRequest, table: Located, op: string, body: unknown, context: Context): Effects {
-    pending.restart = () => awaitTable(pending, table.def.name, op, body, context);
+    pending.restart = (why) => restart(pending, [table], op, body, why, context);
     if (op === phantomsOp) return startPhantoms(services, pending, table, body, context);
     if (op === "deleteRange") return onDeleteRange(pending, table, body, context);
     if (op === "updateRange") return onUpdateRange(pending, table, body, context);
@@ -169,12 +172,30 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
   /** Starts a transaction once all its tables are known. */
   function onTransaction(pending: PendingRequest, body: unknown, context: Context): Effects {
     const tables = tablesIn(body);
-    const [first] = tables;
-    if (first !== undefined) pending.restart = () => awaitTable(pending, first, transactOp, body, context);
     const unknown = tables.find((name) => tableFor(name) === undefined);
-    return unknown === undefined
-      ? transactions.begin(pending, body, context)
-      : awaitTable(pending, unknown, transactOp, body, context);
+    if (unknown !== undefined) return awaitTable(pending, unknown, transactOp, body, context);
+    const used = tables.flatMap((name) => tableFor(name) ?? []);
+    pending.restart = (why) => restart(pending, used, transactOp, body, why, context);
+    return transactions.begin(pending, body, context);
+  }
+
+  /** `used` are the definitions with which the request has failed. */
+  function restart(
+    pending: PendingRequest,
+    used: readonly Located[],
+    op: string,
+    body: unknown,
+    why: Fault,
+    context: Context,
+  ): Effects {
+    const [first] = used;
+    if (first === undefined) return tracker.reply(pending, { fault: why });
+    const again = (now: Context): Effects => awaitTable(pending, first.def.name, op, body, now);
+    if (why === tableGone || isTenantKeyChanged(why)) return again(context);
+    const partitions = used.map(({ partition }) => partition);
+    return barrier.waitForAll(pending, partitions, context, (later) =>
+      used.every(({ def }) => tableFor(def.name)?.def === def) ? tracker.reject(pending, why) : again(later),
+    );
   }
 
   function route(pending: PendingRequest, subject: QuerySubject, body: unknown, context: Context): Effects {
@@ -212,6 +233,15 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
     return [...source.hint(partition, 0), ...arm()];
   }
 
+  function confirmUnknown({ pending, table, op, body }: Waiting): Effects {
+    return barrier.wait(pending, locations.partitionOf(table), (later) => {
+      const located = tableFor(table);
+      return located === undefined
+        ? tracker.reject(pending, unknownTable(table))
+        : begin(pending, located, op, body, later);
+    });
+  }
+
   function arm(): Effects {
     if (armed || waiting.length === 0) return none;
     armed = true;
@@ -242,7 +272,7 @@ export function createRequestHandler(services: Services, parts: RequestHandlerPa
       }
       if (wait.untilMs === undefined && locations.ready()) wait.untilMs = context.nowMs + graceMs;
       if (isRefreshed && isOver) {
-        effects.push(...tracker.reject(wait.pending, unknownTable(wait.table)));
+        effects.push(...confirmUnknown(wait));
         continue;
       }
       if (!isRefreshed && source.refreshes(wait.partition).begun < wait.refresh)

@@ -57,8 +57,8 @@ export class PendingRequest {
   adminChanges = 0;
   /** What the request is waiting for, to explain a timeout when no call is in flight. */
   waitingFor: string | undefined;
-  /** Restarts the request after its table was dropped, in case the table has been recreated. */
-  restart: (() => Effects) | undefined;
+  /** Restarts the request after an error that a recreated or altered table may explain. */
+  restart: ((why: Fault) => Effects) | undefined;
   /** The request did not fit its table's cached definition, and is decoded again after a refresh. */
   isRechecked = false;
   /** The request has begun a write, so it must not be started again. */
@@ -157,17 +157,10 @@ export interface TrackerLimits {
   readonly bufferBytes?: number;
   /** Rate limit per user. */
   readonly userPerSecond?: number;
-  /** The router does not follow the ledger, so a table may have been altered or recreated without its knowledge. */
-  readonly cachesTables?: boolean;
 }
 
 export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimits = {}): RequestTracker {
-  const {
-    maxRequests = limits.routerRequests,
-    bufferBytes = limits.routerBytes,
-    userPerSecond,
-    cachesTables = false,
-  } = rules;
+  const { maxRequests = limits.routerRequests, bufferBytes = limits.routerBytes, userPerSecond } = rules;
   const maxInFlight = Math.max(1, Math.floor(maxRequests * limits.userShare));
   /** Requests in flight by user. Those without a user come from the cluster or from within a client. */
   const held = new Map<string, number>();
@@ -259,12 +252,12 @@ export function createRequestTracker(dispatcher: Dispatcher, rules: TrackerLimit
         pending.arrival?.defer(why);
         return none;
       }
-      const isRecheck = isTenantKeyChanged(why) || (cachesTables && !pending.isRechecked && dependsOnDefinition(why));
+      const isRecheck = isTenantKeyChanged(why) || (!pending.isRechecked && dependsOnDefinition(why));
       if ((why !== tableGone && !isRecheck) || pending.restart === undefined || pending.finished)
         return close(pending, { fault: why });
       pending.isRechecked ||= isRecheck;
       pending.cancelCalls(dispatcher);
-      return pending.restart();
+      return pending.restart(why);
     },
     sweep(context) {
       const effects: Effect[] = [];

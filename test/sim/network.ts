@@ -49,6 +49,8 @@ export class Network {
   private readonly patterns = new Map<string, readonly string[]>();
   /** The NATS user of each client host, which the server attaches to its requests. */
   readonly users = new Map<string, string>();
+  /** The member of a queue group that gets a host's messages, as one on the same NATS server does. */
+  readonly nearest = new Map<string, string>();
   private nextAsk = 1;
   readonly counts = { sent: 0, lost: 0, duplicated: 0, blocked: 0 };
 
@@ -86,7 +88,7 @@ export class Network {
     };
     const alarm = this.clock.after(timeoutMs, () => finish({ kind: "timeout" }));
     this.asks.set(id, { from, settle: finish, alarm });
-    const targets = this.route(subject);
+    const targets = this.route(from, subject);
     if (targets.length === 0) {
       this.clock.after(this.transitMs(), () => finish({ kind: "nobody" }));
       return;
@@ -95,7 +97,7 @@ export class Network {
   }
 
   publish(from: string, subject: string, body: unknown): void {
-    this.send(from, subject, body, this.route(subject), { reply: 0 });
+    this.send(from, subject, body, this.route(from, subject), { reply: 0 });
   }
 
   reply(from: string, to: ReplyTo, body: unknown): void {
@@ -179,7 +181,7 @@ export class Network {
     return [first];
   }
 
-  private route(subject: string): Subscription[] {
+  private route(from: string, subject: string): Subscription[] {
     const found: Subscription[] = [];
     const queues = new Map<string, Subscription[]>();
     const patterns =
@@ -195,8 +197,9 @@ export class Network {
         }
       }
     }
+    const nearest = this.nearest.get(from);
     for (const members of queues.values()) {
-      const chosen = members[this.random.below(members.length)];
+      const chosen = members.find(({ host }) => host === nearest) ?? members[this.random.below(members.length)];
       if (chosen !== undefined) found.push(chosen);
     }
     return found;

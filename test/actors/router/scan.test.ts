@@ -376,8 +376,7 @@ describe("router in a client", () => {
     edge.serve(get, () => ({ op: "get", row: undefined }));
     assert.deepEqual(edge.body(fresh), { row: null });
     assert.ok(!edge.answered(wrong));
-    pass();
-    edge.pass(500);
+    edge.refreshFrom(inside, 500);
     assert.equal(edge.fault(wrong).code, "UNKNOWN_TABLE");
   });
 });

@@ -54,6 +54,7 @@ export class ScriptedWorld implements World {
   turnMs = 0;
   /** Ledger records that are stored, but have not been delivered to the router yet. */
   undelivered = 0;
+  streamReads = 0;
   asks: Ask[] = [];
   crash: unknown;
 
@@ -93,6 +94,7 @@ export class ScriptedWorld implements World {
         this.kernel.deliver(routerActorId, { kind: "logRead", ticket: effect.ticket, outcome: { kind: "none" } });
         return;
       case "readStream": {
+        this.streamReads++;
         const lastSeq = this.ledgerSeq + this.undelivered;
         const state = { firstSeq: 1, lastSeq, messages: lastSeq, bytes: 0, created: "1" };
         this.kernel.deliver(routerActorId, {
@@ -241,6 +243,20 @@ export class ScriptedWorld implements World {
       assert.ok(round < 10_000, "the router asks without end");
       const [ask] = this.asks;
       if (ask !== undefined) this.serve(ask, serve);
+    }
+  }
+
+  /** Lets `router` answer this client's requests for views during `ms`. */
+  refreshFrom(router: ScriptedWorld, ms: number): void {
+    const relayed = new Map<Ask, number>();
+    for (let left = ms; left > 0; left -= 10) {
+      for (const ask of this.asks.filter(({ subject }) => subject === subjects.cluster("view"))) {
+        const id = relayed.get(ask) ?? router.ask(ask.subject, ask.body);
+        relayed.set(ask, id);
+        if (router.answered(id)) this.answer(ask, { kind: "answer", body: router.body(id) });
+      }
+      this.pass(10);
+      router.pass(10);
     }
   }
 

@@ -14,6 +14,7 @@ import type { CacheConditions } from "../../sim/cache.js";
 import type { Cast, Shape } from "../../sim/cast.js";
 import { followLedgers } from "../../sim/check/views.js";
 import { witnessOf } from "../../sim/check/witness.js";
+import { logServer } from "../../sim/log.js";
 import { profileOf } from "../../sim/profile.js";
 import { waitFor } from "../../sim/run.js";
 import { Trace } from "../../sim/trace.js";
@@ -56,6 +57,7 @@ export class SimulatedCluster {
       this.lost++;
       this.world.clock.after(timeoutMs, () => settle({ kind: "timeout" }));
     };
+    network.nearest.set("u0", "r1");
     this.world.open();
     this.pass(3000);
   }
@@ -84,6 +86,24 @@ export class SimulatedCluster {
     const answer = this.send(table, op, body)();
     assert.equal(faultIn(answer), undefined);
     return answer;
+  }
+
+  /** Sends a request to the second router, which cannot read the ledger from before `change` until a second later. */
+  askLagging(change: () => void, table: string, op: string, body: Fields): Fields {
+    const { network } = this.world;
+    this.pass(100);
+    network.block(logServer, "r2");
+    try {
+      change();
+      network.nearest.set("u0", "r2");
+      const reply = this.send(table, op, body);
+      this.pass(1000);
+      network.heal();
+      return reply();
+    } finally {
+      network.heal();
+      network.nearest.set("u0", "r1");
+    }
   }
 
   create(name: string, splitAt: readonly string[] = []): readonly number[] {

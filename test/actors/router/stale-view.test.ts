@@ -33,6 +33,33 @@ describe("a router that is behind the ledger", () => {
     });
 });
 
+describe("requests for an unknown table", () => {
+  const get = subjects.query("users", "get");
+
+  it("wait in a client until its router has read the ledger", () => {
+    const inside = new ScriptedWorld().begin();
+    const edge = new ScriptedWorld({ reach: "edge", partitions: 0, id: "client-1" });
+    inside.undelivered = 1;
+    const id = edge.ask(get, { key: "ann" });
+    edge.refreshFrom(inside, 600);
+    assert.ok(!edge.answered(id));
+    inside.undelivered = 0;
+    inside.table({ name: "users" });
+    edge.refreshFrom(inside, 250);
+    edge.serve(edge.onlyAsk, () => ({ op: "get", row: undefined }));
+    assert.deepEqual(edge.body(id), { row: null });
+  });
+
+  it("share reads of the ledger if there are many", () => {
+    const world = new ScriptedWorld().begin();
+    const ids = Array.from({ length: 1000 }, () => world.request(get, { key: "ann" }));
+    world.settle();
+    world.pass(250);
+    assert.deepEqual(new Set(ids.map((id) => world.fault(id).code)), new Set(["UNKNOWN_TABLE"]));
+    assert.ok(world.streamReads < 50, `${world.streamReads} reads`);
+  });
+});
+
 describe("a client whose cached table has been recreated", () => {
   const stringKeys = { partitioning: "hash", key: { partition: "string" } } as const;
   const users = (op: string): string => subjects.query("users", op);
@@ -53,9 +80,7 @@ describe("a client whose cached table has been recreated", () => {
     edge.pass(1000);
     assert.ok(!edge.answered(id), "it waits for the refresh");
     edge.answer(edge.onlyAsk, { kind: "timeout" });
-    edge.pass(200);
-    refresh();
-    edge.pass(50);
+    edge.refreshFrom(inside, 250);
     return { edge, id };
   }
 
