@@ -12,9 +12,10 @@ describe("router: phantoms", () => {
   let cluster: SimulatedCluster;
   let [table, tables] = ["", 0];
 
-  before(() => {
-    cluster = new SimulatedCluster();
-  });
+  function start(): void {
+    cluster = new SimulatedCluster(undefined, { routers: 2 });
+  }
+  before(start);
   function create(splitAt: readonly string[]): void {
     table = `t${++tables}`;
     cluster.create(table, splitAt);
@@ -87,6 +88,41 @@ describe("router: phantoms", () => {
       }
     });
   }
+
+  function askOutdated(steps: readonly (() => void)[], body: Fields): Fields {
+    const change = (): void => {
+      for (const step of steps) step();
+    };
+    return cluster.askLagging(change, table, "phantoms", Object.assign(body, range));
+  }
+
+  for (const [name, steps] of Object.entries(histories))
+    describe(`on a router that has not seen ${name}`, () => {
+      // In a cluster with the uneven primaries of earlier tests, the leader would undo a hand-over.
+      before(start);
+      beforeEach(() => create(["f", "s"]));
+
+      it("finds a row that was written afterwards", () => {
+        const { changed, key } = askOutdated([...steps, () => flash("ll")], { since: mark() });
+        assert.deepEqual([changed, key], [true, "ll"]);
+      });
+
+      it("ignores writes outside the range", () => {
+        assert.equal(askOutdated([...steps, () => flash("p")], { since: mark() }).changed, false);
+      });
+
+      it("accepts the marks of a router that has", () => {
+        const body: Record<string, unknown> = {};
+        assert.equal(askOutdated([...steps, () => Object.assign(body, { since: mark() })], body).changed, false);
+      });
+
+      it("takes marks that exclude earlier rows and show later ones", () => {
+        const marks = askOutdated([...steps, () => flash("ll")], {}).marks as Fields[];
+        assert.deepEqual(check(marks), { changed: false });
+        flash("lm");
+        assert.deepEqual(check(marks), { changed: true, key: "lm" });
+      });
+    });
 
   it("finds a row after exactly the marks that precede it, in random histories", () => {
     for (let seed = 1; seed <= 4; seed++) {
