@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { faultIn } from "../../../actors/router/faults.js";
 import type { Fields } from "../../../src/base/kernel/fields.js";
+import { logServer } from "../../sim/log.js";
 import { SimulatedCluster } from "./simulated-cluster.js";
 
 describe("a router that has not seen a table change", () => {
@@ -54,6 +55,31 @@ describe("a router that has not seen a table change", () => {
         assert.equal(codeAfter(recreate, request(key)), code);
       });
   }
+
+  it("accepts a cursor of a recreated table", () => {
+    create("number");
+    const body: Record<string, unknown> = { limit: 1 };
+    const recreate = (): void => {
+      cluster.ok("_cluster", "dropTable", { name: table });
+      create();
+      for (const key of ["a", "b"]) cluster.ok(table, "put", { key, doc: {} });
+      body.cursor = cluster.ok(table, "scan", body).cursor;
+    };
+    assert.equal(codeAfter(recreate, [table, "scan", body]), undefined);
+    assert.equal(typeof body.cursor, "string");
+  });
+
+  it("times out instead of rejecting a table, key or cursor while it cannot read the ledger", () => {
+    cluster.world.network.block(logServer, "r1");
+    const replies = [
+      cluster.send(table, "get", { key: "a", deadlineMs: 500 }),
+      cluster.send("other", "get", { key: true, deadlineMs: 500 }),
+      cluster.send("other", "scan", { cursor: "wrong", deadlineMs: 500 }),
+    ];
+    const codes = replies.map((reply) => faultIn(reply())?.code);
+    cluster.world.network.heal();
+    assert.deepEqual(codes, Array(3).fill("DEADLINE_EXCEEDED"));
+  });
 
   it("sets a quota on the keys of a new table", () => {
     assert.equal(codeAfter(create, ["_cluster", "setQuota", { group: "g", rows: 1, keys: [`${table}:a`] }]), undefined);
